@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -38,13 +39,7 @@ func TestRealCluster_ServesTheClient(t *testing.T) {
 func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 	addrs := cluster.Addrs()
 	for _, addr := range addrs {
-		subscriber, err := bubble.Dial(t, addr)
-		must(t, err)
-		defer subscriber.Close()
-		_, err = subscriber.Write([]byte("SUBSCRIBE news\r\n"))
-		must(t, err)
-		_, err = subscriber.Read(make([]byte, 1))
-		must(t, err)
+		resptest.Dial(t, addr, "SUBSCRIBE news")
 	}
 	const clients = 10
 	reached := 0

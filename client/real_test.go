@@ -27,6 +27,7 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -259,7 +260,7 @@ func TestBatch_RestoresValuesOfAllTypes(t *testing.T) {
 	must(t, c.Hash("h").Set(ctx, "field", "value"))
 	reply, err := c.DoRaw(ctx, [][]byte{[]byte("DUMP"), []byte("h")}, true, 2)
 	must(t, err)
-	_, payload, _ := bytes.Cut(bytes.TrimSuffix(reply, []byte("\r\n")), []byte("\r\n"))
+	payload := []byte(resptest.Words(string(reply)))
 	damaged := bytes.Clone(payload)
 	damaged[1] ^= 1
 	var b Batch

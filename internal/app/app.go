@@ -146,6 +146,7 @@ func (n *Node) open() error {
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{
+		Commands:        n.node.PartitionSet().Commands,
 		Local:           local.New(n.node, n.node.PartitionSet().Reader, n.node.TopologyCache()),
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Live:            n.live,

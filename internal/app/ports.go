@@ -16,7 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
-	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // ports is the part that a node and a router have in common: the client port and the admin port, with their
@@ -86,7 +85,6 @@ func (p *ports) probe(addr string) error {
 
 // serveClients completes the options, and opens the client port.
 func (p *ports) serveClients(o server.Options) error {
-	o.Commands = types.Table()
 	o.Cluster = p.proxy
 	o.Network = p.network
 	o.Logger = p.logger

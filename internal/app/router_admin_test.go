@@ -39,12 +39,12 @@ func (r *testRouter) get(path string) (code int, body string) {
 func withAdmin(s *config.Router) { s.Front.AdminAddr = "127.0.0.1:0" }
 
 func TestAdmin_ServerReportsTheStateOfTheRouter(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	r := startRouter(t, f, withAdmin)
 	c := r.dial()
-	c.ask("SET k v", "OK")
-	c.ask("GET k", "v")
-	c.ask("INCR k", "-ERR value is not an integer or out of range")
+	c.Want("+OK", "SET k v")
+	c.Want("v", "GET k")
+	c.Want("-ERR value is not an integer or out of range", "INCR k")
 	for path, want := range map[string][]string{
 		"/healthz": {"ok"}, "/readyz": {"ready"},
 		"/api/v1/stats": {`"partitions": 16`, `"id": "fake"`, `"name": "set"`, `"forwards"`},
@@ -90,14 +90,14 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Status = wire.Unavailable
 		reply.Body = []byte("no leader")
 		return true, nil
 	}
 	r := startRouter(t, f, withAdmin)
-	r.dial().ask("GET k", "-CLUSTERDOWN no leader")
+	r.dial().Want("-CLUSTERDOWN no leader", "GET k")
 	_, metrics := r.get("/metrics")
 	named := regexp.MustCompile(`vegadb_router_[a-z_]+`).FindAllString(string(text), -1)
 	if len(named) == 0 {

@@ -27,6 +27,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -73,33 +74,34 @@ func loggingInAs(t *testing.T, user, password string) func(*config.Router) {
 func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	r, _ := guardedRouter(t, usersFile(t))
 	c := r.dial()
-	c.ask("AUTH ops secret", "OK")
-	c.ask("MSET app:1 x other y", "OK")
-	c.ask("ACL LOAD", "-ERR a router does not support this command: connect to a node")
+	c.Want("+OK", "AUTH ops secret")
+	c.Want("+OK", "MSET app:1 x other y")
+	c.Want("-ERR a router does not support this command: connect to a node", "ACL LOAD")
 	c = r.dial()
-	c.ask("GET k", "-NOAUTH Authentication required.")
-	c.ask("AUTH wrong", "-WRONGPASS invalid username-password pair or user is disabled.")
-	c.ask("AUTH secret", "OK")
-	c.ask("GET other", "y")
-	c.ask("SET other 1", "-NOPERM User default has no permissions to run the 'set' command")
-	c.ask("CONFIG GET addr", "-NOPERM User default has no permissions to run the 'config|get' command")
-	c.ask("AUTH app secret", "OK")
-	c.ask("SET app:2 1", "OK")
-	c.ask("GET other", `-NOPERM No permissions to access a key (user app may not run 'get' on the key "other")`)
-	c.ask("MGET app:1 other", `-NOPERM No permissions to access a key (user app may not run 'mget' on the key "other")`)
-	c.ask("FLUSHALL", "-NOPERM User app has no permissions to run the 'flushall' command")
-	c.send("KEYS *")
-	if got := c.reply(); !strings.Contains(got, "app:1") || strings.Contains(got, "other") {
+	c.Want("-NOAUTH Authentication required.", "GET k")
+	c.Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH wrong")
+	c.Want("+OK", "AUTH secret")
+	c.Want("y", "GET other")
+	c.Want("-NOPERM User default has no permissions to run the 'set' command", "SET other 1")
+	c.Want("-NOPERM User default has no permissions to run the 'config|get' command", "CONFIG GET addr")
+	c.Want("+OK", "AUTH app secret")
+	c.Want("+OK", "SET app:2 1")
+	c.Want(`-NOPERM No permissions to access a key (user app may not run 'get' on the key "other")`, "GET other")
+	c.Want(`-NOPERM No permissions to access a key (user app may not run 'mget' on the key "other")`,
+		"MGET app:1 other")
+	c.Want("-NOPERM User app has no permissions to run the 'flushall' command", "FLUSHALL")
+	c.Send("KEYS *")
+	if got := c.Next(); !strings.Contains(got, "app:1") || strings.Contains(got, "other") {
 		t.Errorf("KEYS: %q", got)
 	}
-	c.ask("RESET", "RESET")
-	c.ask("GET k", "-NOAUTH Authentication required.")
-	c.send("HELLO 3 AUTH ops secret SETNAME me")
-	if got := c.reply(); !strings.Contains(got, "proto 3") {
+	c.Want("+RESET", "RESET")
+	c.Want("-NOAUTH Authentication required.", "GET k")
+	c.Send("HELLO 3 AUTH ops secret SETNAME me")
+	if got := c.Next(); !strings.Contains(got, "proto 3") {
 		t.Errorf("HELLO: %q", got)
 	}
-	c.ask("FLUSHALL", "OK")
-	c.ask("CLIENT GETNAME", "me")
+	c.Want("+OK", "FLUSHALL")
+	c.Want("me", "CLIENT GETNAME")
 	if n := r.Server().Stats().AuthFailures; n != 1 {
 		t.Errorf("%d failures", n)
 	}
@@ -183,7 +185,7 @@ func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
 		wantLoading := func(r *testRouter) {
 			t.Helper()
 			for _, command := range []string{"GET k", "AUTH ops secret", "HELLO 3"} {
-				r.dial().ask(command, "-LOADING "+auth.ErrLoading.Text)
+				r.dial().Want("-LOADING "+auth.ErrLoading.Text, command)
 			}
 			if r.State().Ready {
 				t.Error("the router is ready")
@@ -193,24 +195,24 @@ func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
 		wantLoading(launch(t, app.RouterOptions{}, node.Addr(), []func(*config.Router){loggingInAs(t, "app", "secret")}))
 
 		c := r.dial()
-		c.ask("AUTH app secret", "OK")
+		c.Want("+OK", "AUTH app secret")
 		writeUsers(t, path, "ops")
 		reload()
-		c.wantClosed()
+		c.WantClosed()
 
 		c = r.dial()
-		c.ask("AUTH ops secret", "OK")
+		c.Want("+OK", "AUTH ops secret")
 		if err := os.WriteFile(path, []byte("user ops on >secret ~* +@all -acl"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		reload()
-		c.wantClosed()
+		c.WantClosed()
 		wantLoading(r)
 
 		writeUsers(t, path, "ops")
 		reload()
 		r.eventually("the router serves again", func() bool { return r.State().Ready })
-		r.dial().ask("AUTH ops secret", "OK")
+		r.dial().Want("+OK", "AUTH ops secret")
 	})
 }
 
@@ -218,11 +220,11 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	r, _ := guardedRouter(t, usersFile(t), func(s *config.Router) { s.Front.AuthFailuresPerMinute = 2 })
 	c := r.dial()
 	for range 5 { // one token in all
-		r.dial().ask("AUTH a", "-WRONGPASS invalid username-password pair or user is disabled.")
+		r.dial().Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH a")
 	}
-	c.ask("AUTH b", "-WRONGPASS invalid username-password pair or user is disabled.")
-	c.send("AUTH secret")
-	if got := c.reply(); !strings.Contains(got, "too many failed logins") {
+	c.Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH b")
+	c.Send("AUTH secret")
+	if got := c.Next(); !strings.Contains(got, "too many failed logins") {
 		t.Errorf("AUTH = %q, want \"too many failed logins\"", got)
 	}
 	if n := r.Server().Stats().AuthLockouts; n != 1 {
@@ -309,13 +311,12 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(waitLimit))
-	peer := &raw{t: t, Conn: conn, in: bufioReader(conn)}
-	peer.ask("AUTH app secret", "OK")
-	peer.ask("GET app:k", "v")
+	peer := resptest.New(t, orderedConn{conn})
+	peer.Want("+OK", "AUTH app secret")
+	peer.Want("v", "GET app:k")
 	plain := r.dial()
-	plain.send("PING")
-	plain.wantClosed()
+	plain.Send("PING")
+	plain.WantClosed()
 	if err := r.Reload(); err != nil {
 		t.Error(err)
 	}

@@ -6,15 +6,16 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"io"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // instantCluster answers every command immediately with the same value.
-type instantCluster struct{ fakeCluster }
+type instantCluster struct{ fakeProxyClient }
 
 var instantReply = []byte("$5\r\nhello\r\n")
 
@@ -27,10 +28,10 @@ func (*instantCluster) Forward(_ context.Context, _ int, _ *wire.Request, reply 
 // connection, against a cluster that answers immediately.
 func BenchmarkPipelinedGet(b *testing.B) {
 	const depth = 100
-	c := startRouter(b, &instantCluster{fakeCluster{t: b, slots: ring.Even(64)}}).dial()
+	c := startRouter(b, &instantCluster{fakeProxyClient{t: b, slots: ring.Even(64)}}).dial()
 	var sent bytes.Buffer
 	for i := range depth {
-		sent.Write(encodeRESP([]string{"GET", fmt.Sprint("key:", i)}))
+		sent.WriteString(resptest.Command("GET", fmt.Sprint("key:", i)))
 	}
 	got := make([]byte, depth*len(instantReply))
 	b.ReportAllocs()
@@ -39,7 +40,7 @@ func BenchmarkPipelinedGet(b *testing.B) {
 		if _, err := c.Write(sent.Bytes()); err != nil {
 			b.Fatal(err)
 		}
-		if _, err := io.ReadFull(c.in, got); err != nil {
+		if _, err := io.ReadFull(c, got); err != nil {
 			b.Fatal(err)
 		}
 	}

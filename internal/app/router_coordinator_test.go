@@ -14,14 +14,14 @@ import (
 )
 
 func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	c := startRouter(t, f).dial()
 	a := f.keyIn(3, 0)
 	b := f.keyIn(5, 0)
 	nearA := f.keyIn(3, 1)
-	c.ask(fmt.Sprintf("MSET %s 1 %s 2", a, b), "OK")
-	c.ask(fmt.Sprintf("MGET %s %s", b, a), "[2 1]")
-	c.ask(fmt.Sprintf("DEL %s %s", a, nearA), "1")
+	c.Want("+OK", fmt.Sprintf("MSET %s 1 %s 2", a, b))
+	c.Want([]any{"2", "1"}, fmt.Sprintf("MGET %s %s", b, a))
+	c.Want(1, fmt.Sprintf("DEL %s %s", a, nearA))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var across []bool
@@ -34,18 +34,18 @@ func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.
 }
 
 func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.shown = ring.Even(1)
 	c := startRouter(t, f).dial()
-	c.ask("MSET a 1 b 2 foo 3", "OK")
-	c.ask("MGET a b foo", "[1 2 3]")
+	c.Want("+OK", "MSET a 1 b 2 foo 3")
+	c.Want([]any{"1", "2", "3"}, "MGET a b foo")
 	if n := f.turned.Load(); n != 1 {
 		t.Errorf("%d refusals", n)
 	}
 }
 
 func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	var attempts atomic.Int64
 	f.losesReply = func() bool { return attempts.Add(1)%7 == 0 }
 	c := startRouter(t, f).dial()
@@ -59,15 +59,15 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 		lines = append(lines, fmt.Sprintf("EVAL %s 1 k %d", script, i%10))
 		want.WriteString(strconv.Itoa(i % 10))
 	}
-	c.send(lines...)
+	c.SendAll(lines...)
 	for i := range lines {
-		if got := c.reply(); got != strconv.Itoa(i+1) {
+		if got := c.Next(); got != strconv.Itoa(i+1) {
 			t.Fatalf("script %d: %s", i, got)
 		}
 	}
-	c.ask("GET k", want.String())
+	c.Want(want.String(), "GET k")
 	before := f.turned.Load()
-	c.ask("EVAL "+crossPartitionScript+" 1 other x", "1")
+	c.Want(1, "EVAL "+crossPartitionScript+" 1 other x")
 	if before == 0 || f.turned.Load() != before {
 		t.Errorf("%d refusals in the pipeline, and %d of a known script", before, f.turned.Load()-before)
 	}

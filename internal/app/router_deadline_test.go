@@ -16,7 +16,7 @@ import (
 // The node cannot see that the router's client has left. Only a time limit ends an endless script.
 func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
 	const timeout = time.Minute
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	left := make(chan time.Duration, 1)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if want := wire.FlagDeadline | wire.FlagTimeLimit; req.Flags&want != want {

@@ -35,7 +35,7 @@ func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
 }
 
 // command executes a Redis command. f.mu is held.
-func (f *fakeCluster) command(partition int, req *wire.Request) []byte {
+func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 	_, proto := commandArgs(f.t, req)
 	commands, inTransaction := commandsOf(f.t, req)
 	var replies [][]byte
@@ -74,7 +74,7 @@ func isRead(args []string) bool {
 }
 
 // spans reports whether the keys of a valid command are in several partitions.
-func (f *fakeCluster) spans(args []string) bool {
+func (f *fakeProxyClient) spans(args []string) bool {
 	spec, raw := resolve(args)
 	keys := spec.KeysOf(raw)
 	for i := range keys.Len() {
@@ -101,7 +101,7 @@ func commandsOf(t testing.TB, req *wire.Request) (commands [][]string, inTransac
 }
 
 // execute executes one command of a request. f.mu is held.
-func (f *fakeCluster) execute(partition int, args []string, proto int) []byte {
+func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byte {
 	f.executed = append(f.executed, strings.Join(args, " "))
 	w := &resp.Writer{Proto: proto}
 	raw := make([][]byte, len(args))

@@ -12,7 +12,7 @@ import (
 )
 
 // native executes an operation of the native protocol. f.mu is held.
-func (f *fakeCluster) native(partition int, req *wire.Request, reply *wire.Response) (err error) {
+func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.Response) (err error) {
 	lim := wire.DefaultLimits()
 	if req.Flags&wire.FlagReceipt != 0 {
 		reply.Flags |= wire.ReplyReceipt | wire.ReplyIndex
@@ -68,7 +68,7 @@ func (f *fakeCluster) native(partition int, req *wire.Request, reply *wire.Respo
 }
 
 // one executes an operation on one key. f.mu is held.
-func (f *fakeCluster) one(
+func (f *fakeProxyClient) one(
 	partition int, op wire.Op, flags uint8, body []byte,
 ) (status wire.Status, version uint64, out []byte) {
 	lim := wire.DefaultLimits()
@@ -125,7 +125,7 @@ func (f *fakeCluster) one(
 }
 
 // scan lists the keys of one partition in alphabetical order; the cursor counts them.
-func (f *fakeCluster) scan(partition int, req *wire.Request, lim *wire.Limits) ([]byte, error) {
+func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limits) ([]byte, error) {
 	var scan wire.ScanBody
 	if err := scan.Decode(req.Body, lim); err != nil {
 		return nil, err

@@ -3,15 +3,11 @@
 package app_test
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -24,12 +20,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
-	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
+	suite.CollectLessOften()
 	goleak.VerifyTestMain(m)
 }
 
@@ -137,144 +134,25 @@ func (r *testRouter) connections() (n int64) {
 	return n
 }
 
-// raw is a RESP connection without a client library.
-type raw struct {
-	t testing.TB
-	net.Conn
-	in *bufio.Reader
+// orderedConn tells the race detector the order of requests and replies: see ordering.
+type orderedConn struct{ net.Conn }
+
+func (c orderedConn) Write(p []byte) (int, error) {
+	ordering.Add(1)
+	return c.Conn.Write(p)
 }
 
-func (r *testRouter) dial() *raw {
+func (c orderedConn) Read(p []byte) (int, error) {
+	defer ordering.Add(1)
+	return c.Conn.Read(p)
+}
+
+func (r *testRouter) dial() *resptest.Client {
 	r.t.Helper()
-	c, err := bubble.Dial(r.t, r.Addr())
+	conn, err := bubble.Dial(r.t, r.Addr())
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(waitLimit))
-	return &raw{t: r.t, Conn: c, in: bufio.NewReader(c)}
+	r.t.Cleanup(func() { conn.Close() })
+	return resptest.New(r.t, orderedConn{conn})
 }
-
-// send writes inline commands, one per line.
-func (c *raw) send(lines ...string) {
-	ordering.Add(1)
-	c.t.Helper()
-	if _, err := io.WriteString(c, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-// reply reads one reply and returns it on one line: aggregates in brackets, strings
-// bare, null as (nil).
-func (c *raw) reply() string {
-	defer ordering.Add(1)
-	c.t.Helper()
-	text, err := c.tryReply()
-	if err != nil {
-		c.t.Fatalf("reading a reply: %v", err)
-	}
-	return text
-}
-
-func (c *raw) tryReply() (string, error) {
-	line, err := c.in.ReadString('\n')
-	if err != nil {
-		return "", err
-	}
-	line = strings.TrimSuffix(line, "\r\n")
-	kind := line[0]
-	rest := line[1:]
-	switch kind {
-	case '+', ':':
-		return rest, nil
-	case '-':
-		return line, nil
-	case '_':
-		return "(nil)", nil
-	}
-	var n int
-	if _, err := fmt.Sscan(rest, &n); err != nil {
-		return "", fmt.Errorf("reply %q", line)
-	}
-	if n < 0 {
-		return "(nil)", nil
-	}
-	switch kind {
-	case '$', '=':
-		buf := make([]byte, n+2)
-		if _, err := io.ReadFull(c.in, buf); err != nil {
-			return "", err
-		}
-		return string(buf[:n]), nil
-	case '%':
-		n *= 2
-	case '*', '~':
-	default:
-		return "", fmt.Errorf("reply %q", line)
-	}
-	var parts []string
-	for range n {
-		part, err := c.tryReply()
-		if err != nil {
-			return "", err
-		}
-		parts = append(parts, part)
-	}
-	return "[" + strings.Join(parts, " ") + "]", nil
-}
-
-// verbatim reads one reply and returns its bytes.
-func (c *raw) verbatim() []byte {
-	defer ordering.Add(1)
-	c.t.Helper()
-	line, err := c.in.ReadBytes('\n')
-	if err != nil {
-		c.t.Fatalf("reading a reply: %v", err)
-	}
-	n := 0
-	if strings.IndexByte("$=!*~>%", line[0]) >= 0 {
-		if _, err := fmt.Sscan(string(line[1:]), &n); err != nil {
-			c.t.Fatalf("reply %q", line)
-		}
-	}
-	switch line[0] {
-	case '$', '=', '!':
-		if n < 0 {
-			break
-		}
-		rest := make([]byte, n+2)
-		if _, err := io.ReadFull(c.in, rest); err != nil {
-			c.t.Fatalf("behind %q: %v", line, err)
-		}
-		return append(line, rest...)
-	case '%':
-		n *= 2
-		fallthrough
-	default:
-		for range n {
-			line = append(line, c.verbatim()...)
-		}
-	}
-	return line
-}
-
-// ask sends an inline command and checks its reply.
-func (c *raw) ask(line, want string) {
-	c.t.Helper()
-	c.send(line)
-	if got := c.reply(); got != want {
-		c.t.Errorf("%s: %q, want %q", line, got, want)
-	}
-}
-
-// wantClosed waits for the peer to close the connection.
-func (c *raw) wantClosed() {
-	c.t.Helper()
-	if rest, err := io.ReadAll(c.in); err != nil && !errors.Is(err, net.ErrClosed) && !isReset(err) {
-		c.t.Errorf("after %d bytes: %v, want the end", len(rest), err)
-	}
-}
-
-func isReset(err error) bool { return strings.Contains(err.Error(), "reset") }
-
-func bufioReader(r io.Reader) *bufio.Reader { return bufio.NewReader(r) }

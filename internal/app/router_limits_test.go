@@ -31,27 +31,27 @@ func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		b := newBlocker()
 		b.on(f, func([]string) bool { return true })
 		r := startRouter(t, f, func(s *config.Router) { s.Front.IdleTimeout = 3 * time.Second })
 		c := r.dial()
-		c.send("GET k")
+		c.Send("GET k")
 		b.wait(t)
 		select { // longer than the limit
 		case <-time.After(4 * time.Second):
 		case <-t.Context().Done():
 		}
 		close(b.release)
-		if got := c.reply(); got != "(nil)" {
+		if got := c.Next(); got != "(nil)" {
 			t.Errorf("the delayed reply is %q, want (nil)", got)
 		}
-		c.wantClosed()
+		c.WantClosed()
 	})
 }
 
 // largeValues makes n keys with a value of 1 MiB each, and the pipeline that gets them.
-func largeValues(f *fakeCluster, n int) []byte {
+func largeValues(f *fakeProxyClient, n int) []byte {
 	var sent bytes.Buffer
 	for i := range n {
 		key := f.keyIn(i%f.slots.Len(), i) // neighbours do not wait for each other
@@ -71,13 +71,13 @@ func narrowOutput(s *config.Router) {
 func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		sent := largeValues(f, 100)
 		r := startRouter(t, f, narrowOutput)
 		c := r.dial()
 		go c.Write(sent)
 		for i := range 100 {
-			if got := c.reply(); len(got) != 1<<20 {
+			if got := c.Next(); len(got) != 1<<20 {
 				t.Fatalf("reply %d has %d bytes", i, len(got))
 			}
 			if held := r.Server().Stats().OutputBytes; held > 16<<20 {
@@ -89,7 +89,7 @@ func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testin
 
 func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	sent := largeValues(f, 40)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[1] == f.keyIn(0, 0) })
@@ -102,21 +102,21 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	})
 	other := r.dial()
 	for range 200 { // time in which the router could forward more
-		other.ask("GET small", "(nil)")
+		other.Want(nil, "GET small")
 	}
 	if held := r.Server().Stats().OutputBytes; held > 8<<20 {
 		t.Errorf("%d bytes are held", held)
 	}
 	close(b.release)
 	for i := range 40 {
-		if got := c.reply(); len(got) != 1<<20 {
+		if got := c.Next(); len(got) != 1<<20 {
 			t.Fatalf("reply %d has %d bytes", i, len(got))
 		}
 	}
 }
 
 func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	sent := largeValues(f, 100)
 	r := startRouter(t, f, narrowOutput)
 	c := r.dial()
@@ -125,7 +125,7 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	if held := r.Server().Stats().OutputBytes; held > 16<<20 {
 		t.Errorf("%d bytes are held", held)
 	}
-	r.dial().ask("PING", "PONG")
+	r.dial().Want("+PONG", "PING")
 	c.Close() // otherwise the router may start more of its requests while it stops
 	r.eventually("the connection's requests have ended", func() bool {
 		stats := r.Server().Stats()
@@ -136,15 +136,15 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 // Small replies have opened the window wide when large ones come.
 func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	sent := largeValues(f, 60)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[1] != "small" })
 	r := startRouter(t, f, narrowOutput)
 	c := r.dial()
-	go c.send(slices.Repeat([]string{"GET small"}, 2000)...)
+	go c.SendAll(slices.Repeat([]string{"GET small"}, 2000)...)
 	for range 2000 {
-		c.reply()
+		c.Next()
 	}
 	go c.Write(sent)
 	for range 60 {
@@ -159,7 +159,7 @@ func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 
 // The router stops reading when much input is queued behind a slow request.
 func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	r := startRouter(t, f)
@@ -168,11 +168,11 @@ func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	go io.WriteString(c, "GET slow\r\n"+strings.Repeat("PING\r\n", n))
 	b.wait(t)
 	close(b.release)
-	if got := c.reply(); got != "(nil)" {
+	if got := c.Next(); got != "(nil)" {
 		t.Errorf("the delayed reply is %q, want (nil)", got)
 	}
 	for range n {
-		if got := c.reply(); got != "PONG" {
+		if got := c.Next(); got != "PONG" {
 			t.Fatalf("PING = %q, want PONG", got)
 		}
 	}
@@ -180,16 +180,16 @@ func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 
 func TestLimits_PeerThatDoesNotReadIsDisconnected(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.data["big"] = strings.Repeat("x", 1<<20)
 	r := startRouter(t, f, func(s *config.Router) { s.Front.WriteTimeout = 200 * time.Millisecond })
 	c := r.dial()
-	c.send(slices.Repeat([]string{"GET big"}, 64)...)
+	c.SendAll(slices.Repeat([]string{"GET big"}, 64)...)
 	r.wantClosedFor(metrics.ClosedWriteTimeout)
 }
 
 func TestLimits_SlowReaderGetsEveryReply(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.data["big"] = strings.Repeat("x", 1<<20)
 	r := startRouter(t, f)
 	c := r.dial()
@@ -200,7 +200,7 @@ func TestLimits_SlowReaderGetsEveryReply(t *testing.T) {
 		}
 	}()
 	for i := range n {
-		if got := c.reply(); len(got) != 1<<20 {
+		if got := c.Next(); len(got) != 1<<20 {
 			t.Fatalf("reply %d has %d bytes", i, len(got))
 		}
 	}
@@ -208,20 +208,20 @@ func TestLimits_SlowReaderGetsEveryReply(t *testing.T) {
 
 // All connections share one limit on requests. A connection that waits for it does not block the others.
 func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f, func(s *config.Router) { s.MaxRequests = 3 })
 	greedy := r.dial()
 	for i := range 10 {
-		greedy.send(fmt.Sprintf("SET k%d v", i))
+		greedy.Send(fmt.Sprintf("SET k%d v", i))
 	}
 	for range 3 {
 		b.wait(t)
 	}
 	other := r.dial()
-	other.send("PING", "GET k")
-	if got := other.reply(); got != "PONG" {
+	other.SendAll("PING", "GET k")
+	if got := other.Next(); got != "PONG" {
 		t.Errorf("PING on another connection = %q, want PONG", got)
 	}
 	if n := f.most.Load(); n > 3 {
@@ -229,54 +229,54 @@ func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 	}
 	close(b.release)
 	for range 10 {
-		greedy.reply()
+		greedy.Next()
 	}
-	other.reply()
+	other.Next()
 	if n := f.most.Load(); n > 3 {
 		t.Errorf("%d requests were under way", n)
 	}
 }
 
 func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	c := startRouter(t, f).dial()
-	c.send("SET k v", "GET k", "PING")
-	c.Conn.(*net.TCPConn).CloseWrite()
+	c.SendAll("SET k v", "GET k", "PING")
+	c.Conn.(orderedConn).Conn.(*net.TCPConn).CloseWrite()
 	b.wait(t)
 	close(b.release)
 	for _, want := range []string{"OK", "v", "PONG"} {
-		if got := c.reply(); got != want {
+		if got := c.Next(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	c.wantClosed()
+	c.WantClosed()
 }
 
 func TestLimits_DisconnectCancelsTheRequestsOfThePeer(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
-	c.send("SET k v", "GET k")
+	c.SendAll("SET k v", "GET k")
 	b.wait(t)
-	c.Conn.(*net.TCPConn).SetLinger(0)
+	c.Conn.(orderedConn).Conn.(*net.TCPConn).SetLinger(0)
 	c.Close()
 	r.eventually("nothing is under way", func() bool { return r.Server().Stats().InFlight == 0 && r.connections() == 0 })
 }
 
 func TestClose_AnswersRequestsInFlightAndAcceptsNoMore(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f)
 	c := r.dial()
 	idle := r.dial()
-	idle.ask("PING", "PONG")
-	c.send("SET k v", "GET k")
+	idle.Want("+PONG", "PING")
+	c.SendAll("SET k v", "GET k")
 	b.wait(t)
 	closed := make(chan error, 1)
 	go func() {
@@ -284,7 +284,7 @@ func TestClose_AnswersRequestsInFlightAndAcceptsNoMore(t *testing.T) {
 		defer cancel()
 		closed <- r.Close(ctx)
 	}()
-	idle.wantClosed()
+	idle.WantClosed()
 	r.eventually("new connections are refused", func() bool {
 		conn, err := net.Dial("tcp", r.Addr())
 		if err == nil {
@@ -297,23 +297,23 @@ func TestClose_AnswersRequestsInFlightAndAcceptsNoMore(t *testing.T) {
 	}
 	close(b.release)
 	for _, want := range []string{"OK", "v"} {
-		if got := c.reply(); got != want {
+		if got := c.Next(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	c.wantClosed()
+	c.WantClosed()
 	if err := <-closed; err != nil {
 		t.Error(err)
 	}
 }
 
 func TestClose_DoesNotWaitForever(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
-	c.send("SET k v")
+	c.Send("SET k v")
 	b.wait(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
@@ -321,5 +321,5 @@ func TestClose_DoesNotWaitForever(t *testing.T) {
 		t.Error("closed without an error though a request was under way")
 	}
 	r.cutOff = true
-	c.wantClosed()
+	c.WantClosed()
 }

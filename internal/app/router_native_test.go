@@ -98,7 +98,7 @@ func (c *frames) ask(r wire.Request) wire.Response {
 }
 
 func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
-	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.MaxValueBytes = 1 << 20 })
+	r := startRouter(t, newFakeProxyClient(t), func(s *config.Router) { s.Front.MaxValueBytes = 1 << 20 })
 	before := time.Now().UnixMilli()
 	h := r.native().hello
 	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID ||
@@ -117,7 +117,7 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 
 // The header fields that the client sets reach the partition unchanged.
 func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	var left atomic.Int64
 	f.before = func(ctx context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		deadline, _ := ctx.Deadline()
@@ -159,7 +159,7 @@ func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 }
 
 func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	r := startRouter(t, f)
 	c := r.native()
 	batch := func(keys ...string) []byte {
@@ -261,7 +261,7 @@ func items(t *testing.T, r wire.Response) (out []wire.ItemResult) {
 }
 
 func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	c := startRouter(t, f).native()
 	var keys []string
 	for i := range 40 {
@@ -308,7 +308,7 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 }
 
 func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	r := startRouter(t, f)
 	c := r.native()
 	body := batchOf([]string{f.keyIn(3, 0), f.keyIn(3, 1)})
@@ -324,7 +324,7 @@ func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 }
 
 func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	failing := map[int]bool{2: true}
 	f.before = func(_ context.Context, partition int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		if failing[partition] {
@@ -349,7 +349,7 @@ func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 }
 
 func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Status = wire.NotLeader
 		reply.Flags = wire.ReplyLeader
@@ -363,7 +363,7 @@ func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
 }
 
 func TestNative_SlowNativeRequestHoldsUpNoOther(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "PUT" })
 	c := startRouter(t, f).native()
@@ -379,7 +379,7 @@ func TestNative_SlowNativeRequestHoldsUpNoOther(t *testing.T) {
 }
 
 func TestNative_DeadlineEndsAWrite(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	c := startRouter(t, f).native()
@@ -390,13 +390,13 @@ func TestNative_DeadlineEndsAWrite(t *testing.T) {
 }
 
 func TestNative_OversizedFrameEndsTheConnection(t *testing.T) {
-	r := startRouter(t, newFakeCluster(t))
+	r := startRouter(t, newFakeProxyClient(t))
 	c := r.native()
 	c.Write([]byte{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0})
 	if got := c.reply(); got.ID != 0 || got.Status != wire.TooLarge {
 		t.Errorf("the reply to an oversized frame is %+v, want TOO_LARGE with id 0", got)
 	}
-	if _, err := io.ReadAll(c); err != nil && !isReset(err) {
+	if _, err := io.ReadAll(c); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Error(err)
 	}
 	r.wantClosedFor(metrics.ClosedProtocolError)
@@ -404,7 +404,7 @@ func TestNative_OversizedFrameEndsTheConnection(t *testing.T) {
 
 func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	for i := range 3 {
 		f.data[f.keyIn(i, 0)] = strings.Repeat("x", 50<<20)
 	}

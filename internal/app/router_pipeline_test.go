@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -16,8 +15,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -126,11 +127,11 @@ func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newShuffler(seed)
 			defer s.stop()
-			f := newFakeCluster(t)
+			f := newFakeProxyClient(t)
 			f.before = s.hold
 			c := startRouter(t, f).dial()
 
-			model := newFakeCluster(t)
+			model := newFakeProxyClient(t)
 			model.slots = ring.Even(1)
 			r := rand.New(rand.NewPCG(seed, 2))
 			var sent bytes.Buffer
@@ -140,10 +141,9 @@ func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 				args := randomCommand(r)
 				commands = append(commands, args)
 				raw := make([][]byte, len(args))
-				fmt.Fprintf(&sent, "*%d\r\n", len(args))
+				sent.WriteString(resptest.Command(args))
 				for i, arg := range args {
 					raw[i] = []byte(arg)
-					fmt.Fprintf(&sent, "$%d\r\n%s\r\n", len(arg), arg)
 				}
 				switch args[0] {
 				case "PING":
@@ -162,7 +162,7 @@ func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 			}
 			go c.Write(sent.Bytes())
 			for i, reply := range want {
-				if got := string(c.verbatim()); got != reply {
+				if got := c.Receive(); got != reply {
 					t.Fatalf("reply %d to %q: %q, want %q", i, commands[i], got, reply)
 				}
 			}
@@ -185,7 +185,7 @@ func newBlocker() *blocker {
 }
 
 // on makes the cluster hold requests.
-func (b *blocker) on(f *fakeCluster, hold func(args []string) bool) {
+func (b *blocker) on(f *fakeProxyClient, hold func(args []string) bool) {
 	f.before = func(ctx context.Context, _ int, req *wire.Request, _ *wire.Response) (bool, error) {
 		commands := [][]string{{req.Op.Name()}}
 		if req.Op == wire.OpCommand {
@@ -216,22 +216,22 @@ func (b *blocker) wait(t testing.TB) {
 }
 
 func TestPipeline_SlowPartitionHoldsUpNoOther(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[1] == "slow" && args[0] == "SET" })
 	r := startRouter(t, f)
 	c := r.dial()
-	c.send("SET slow 1", "SET quick 2", "GET slow", "INCR quick")
+	c.SendAll("SET slow 1", "SET quick 2", "GET slow", "INCR quick")
 	b.wait(t)
 	r.eventually("the other key's commands are carried out", func() bool { return len(f.history("quick")) == 2 })
 	if h := f.history("slow"); len(h) != 0 {
 		t.Errorf("%q overtook", h)
 	}
 	other := r.dial()
-	other.ask("GET quick", "3")
+	other.Want("3", "GET quick")
 	close(b.release)
 	for _, want := range []string{"OK", "OK", "1", "3"} {
-		if got := c.reply(); got != want {
+		if got := c.Next(); got != want {
 			t.Errorf("reply %q, want %q", got, want)
 		}
 	}
@@ -243,7 +243,7 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newShuffler(suite.Seed(t))
 		defer s.stop()
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		f.before = s.hold
 		var replies atomic.Int64
 		f.losesReply = func() bool { return replies.Add(1)%5 == 0 }
@@ -254,9 +254,9 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 			form := []string{"SET %s 1", "GET %s", "GETSET %s 1", "LRANGE %s 0 1", "MGET %s", "DEL %s"}[r.IntN(6)]
 			sent = append(sent, fmt.Sprintf(form, f.keyIn(r.IntN(2), i)))
 		}
-		c.send(sent...)
+		c.SendAll(sent...)
 		for range sent {
-			c.reply()
+			c.Next()
 		}
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -282,41 +282,41 @@ func TestPipeline_CommandWithUnnamedKeysIsOrderedWithAllPartitions(t *testing.T)
 	for _, sort := range []string{"SORT l BY w*", "SORT_RO l GET w*", "SORT l BY w* STORE l", "EVAL return(1) 1 l"} {
 		for _, pipeline := range [][]string{{"SET w1 9", sort}, {sort, "SET w1 9"}} {
 			bubble.Test(t, func(t *testing.T) {
-				f := newFakeCluster(t)
+				f := newFakeProxyClient(t)
 				b := newBlocker()
 				b.on(f, func([]string) bool { return true })
 				c := startRouter(t, f).dial()
-				c.send(pipeline...)
+				c.SendAll(pipeline...)
 				b.wait(t)
 				synctest.Wait()
 				if n := f.attempts.Load(); n != 1 {
 					t.Errorf("%q: %d requests were sent before the first reply", pipeline, n)
 				}
 				close(b.release)
-				c.reply()
-				c.reply()
+				c.Next()
+				c.Next()
 			})
 		}
 	}
 }
 
 func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f)
 	c := r.dial()
-	c.send("SET k 1")
+	c.Send("SET k 1")
 	b.wait(t)
 	for i := range 5 {
-		c.send("GET k")
+		c.Send("GET k")
 		r.eventually("the router has accepted the read", func() bool {
 			return r.Server().Stats().InFlight == int64(2+i)
 		})
 	}
 	close(b.release)
 	for _, want := range []string{"OK", "1", "1", "1", "1", "1"} {
-		if got := c.reply(); got != want {
+		if got := c.Next(); got != want {
 			t.Errorf("reply %q, want %q", got, want)
 		}
 	}
@@ -327,18 +327,18 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 
 func TestPipeline_CommandOnAllKeysWaitsForEarlierCommands(t *testing.T) {
 	for _, line := range []string{"DBSIZE", "SCAN 0 COUNT 100", "KEYS *"} {
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		b := newBlocker()
 		b.on(f, func(args []string) bool { return args[0] == "SET" })
 		c := startRouter(t, f).dial()
-		c.send("SET k 1", line, "SET k2 1")
+		c.SendAll("SET k 1", line, "SET k2 1")
 		b.wait(t)
 		close(b.release)
-		c.reply()
-		if got := c.reply(); got != "1" && got != "[k]" && got != "[0 [k]]" {
+		c.Next()
+		if got := c.Next(); got != "1" && got != "[k]" && got != "[0 [k]]" {
 			t.Errorf("%s: %q, want the one key", line, got)
 		}
-		if got := c.reply(); got != "OK" {
+		if got := c.Next(); got != "OK" {
 			t.Errorf("the reply is %q, want OK", got)
 		}
 	}
@@ -346,7 +346,7 @@ func TestPipeline_CommandOnAllKeysWaitsForEarlierCommands(t *testing.T) {
 
 func TestPipeline_LongPipelineIsProcessedInParts(t *testing.T) {
 	const n = 20_000
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	r := startRouter(t, f)
 	c := r.dial()
 	var sent bytes.Buffer
@@ -355,7 +355,7 @@ func TestPipeline_LongPipelineIsProcessedInParts(t *testing.T) {
 	}
 	go c.Write(sent.Bytes())
 	for i := range n {
-		if got := c.reply(); got != "OK" {
+		if got := c.Next(); got != "OK" {
 			t.Fatalf("reply %d: %q", i, got)
 		}
 	}
@@ -365,16 +365,16 @@ func TestPipeline_LongPipelineIsProcessedInParts(t *testing.T) {
 }
 
 func TestPipeline_CommandMayArriveByteByByte(t *testing.T) {
-	c := startRouter(t, newFakeCluster(t)).dial()
+	c := startRouter(t, newFakeProxyClient(t)).dial()
 	for _, b := range []byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\na\r\n\x00b\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n") {
 		if _, err := c.Write([]byte{b}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := c.reply(); got != "OK" {
+	if got := c.Next(); got != "OK" {
 		t.Errorf("the reply is %q, want OK", got)
 	}
-	if got := c.reply(); got != "a\r\n\x00b" {
+	if got := c.Next(); got != "a\r\n\x00b" {
 		t.Errorf("the reply is %q, want the binary value unchanged", got)
 	}
 }

@@ -220,9 +220,9 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 			go io.Copy(c, &sent)
 			last := ""
 			for j := range each {
-				n := c.reply()
-				ok := c.reply()
-				own := c.reply()
+				n := c.Next()
+				ok := c.Next()
+				own := c.Next()
 				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || (len(n) == len(last) && n <= last) {
 					t.Errorf("client %d: INCR %s behind %s, SET %s, GET %s", i, n, last, ok, own)
 					return
@@ -232,5 +232,5 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 		})
 	}
 	wg.Wait()
-	routers[0].dial().ask("GET shared", fmt.Sprint(8*each))
+	routers[0].dial().Want(fmt.Sprint(8*each), "GET shared")
 }

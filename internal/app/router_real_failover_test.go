@@ -50,11 +50,11 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 				}
 			})
 			peer := r.dial()
-			peer.SetDeadline(time.Now().Add(3 * time.Minute))
+			peer.Timeout = 3 * time.Minute
 			wg.Go(func() {
 				for ; !stopped(); redis[w]++ {
-					peer.send(fmt.Sprint("INCR resp", w))
-					if got := peer.reply(); got != fmt.Sprint(redis[w]+1) {
+					peer.Send(fmt.Sprint("INCR resp", w))
+					if got := peer.Next(); got != fmt.Sprint(redis[w]+1) {
 						t.Errorf("INCR %d: %s", redis[w]+1, got)
 						return
 					}

@@ -3,14 +3,12 @@
 package app_test
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -69,29 +67,13 @@ func randomDataCommand(r *rand.Rand) []string {
 	return args
 }
 
-func encodeRESP(args []string) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, arg := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	return b.Bytes()
-}
-
 func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 	node := vegadbtest.Start(t)
-	conn, err := net.Dial("tcp", node.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(waitLimit))
-	direct := &raw{t: t, Conn: conn}
-	direct.in = bufioReader(conn)
+	direct := resptest.Dial(t, node.Addr())
 	through := r.dial()
-	for _, c := range []*raw{direct, through} {
-		c.send("HELLO " + proto)
-		c.reply()
+	for _, c := range []*resptest.Client{direct, through} {
+		c.Send("HELLO " + proto)
+		c.Next()
 	}
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for round := 0; round < suite.Size(15, 60) && !t.Failed(); round++ {
@@ -100,23 +82,23 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 		for range 1 + rnd.IntN(60) {
 			args := randomDataCommand(rnd)
 			commands = append(commands, args)
-			pipeline = append(pipeline, encodeRESP(args)...)
+			pipeline = append(pipeline, resptest.Command(args)...)
 		}
 		go direct.Write(pipeline)
 		go through.Write(pipeline)
 		for _, args := range commands { // all of them, so that none outlives this test
-			want := direct.verbatim()
-			got := through.verbatim()
-			if !bytes.Equal(want, got) {
+			want := direct.Receive()
+			got := through.Receive()
+			if got != want {
 				t.Errorf("%q:\n got %.200q\nwant %.200q", args, got, want)
 			}
 		}
 	}
 	// DBSIZE adds up what each node leads: while a leadership moves, the sum may lack its partition.
-	direct.send("DBSIZE")
-	want := direct.reply()
+	direct.Send("DBSIZE")
+	want := direct.Next()
 	r.eventually("DBSIZE is that of a node", func() bool {
-		through.send("DBSIZE")
-		return through.reply() == want
+		through.Send("DBSIZE")
+		return through.Next() == want
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -74,7 +75,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				t.Run(tc.name, func(t *testing.T) {
 					r := *routers[0]
 					r.t = t
-					r.dial().ask("FLUSHALL", "OK")
+					r.dial().Want("+OK", "FLUSHALL")
 					tc.test(t, &r)
 				})
 			}
@@ -97,20 +98,20 @@ func testCursors(t *testing.T, routers []*testRouter) {
 	for i := range 300 {
 		lines = append(lines, fmt.Sprintf("SET s:%d v", i))
 	}
-	c.send(lines...)
+	c.SendAll(lines...)
 	for range lines {
-		c.reply()
+		c.Next()
 	}
 	found := map[string]bool{}
 	cursor := "0"
-	conns := []*raw{routers[0].dial(), routers[1].dial()}
+	conns := []*resptest.Client{routers[0].dial(), routers[1].dial()}
 	for i := 0; ; i++ {
 		if i > 5000 {
 			t.Fatal("the scan does not end")
 		}
 		c := conns[i%2]
-		c.send("SCAN " + cursor + " MATCH s:* COUNT 5")
-		next, keys, _ := strings.Cut(strings.Trim(c.reply(), "[]"), " [")
+		c.Send("SCAN " + cursor + " MATCH s:* COUNT 5")
+		next, keys, _ := strings.Cut(strings.Trim(c.Next(), "[]"), " [")
 		for _, k := range strings.Fields(keys) {
 			found[strings.TrimSuffix(k, "]")] = true
 		}
@@ -125,41 +126,41 @@ func testCursors(t *testing.T, routers []*testRouter) {
 
 func testSessionReads(t *testing.T, r *testRouter) {
 	c := r.dial()
-	c.ask("SET k before", "OK")
-	c.ask("VEGA CONSISTENCY SESSION", "OK")
-	c.ask("VEGA CONSISTENCY", "session")
-	c.ask("GET k", "before") // written at another level, but still visible
+	c.Want("+OK", "SET k before")
+	c.Want("+OK", "VEGA CONSISTENCY SESSION")
+	c.Want("session", "VEGA CONSISTENCY")
+	c.Want("before", "GET k") // written at another level, but still visible
 	for i := range 200 {
-		c.SetDeadline(time.Now().Add(waitLimit)) // per write: 200 are slow on a slow disk
-		c.send(fmt.Sprintf("SET k%d %d", i%5, i), fmt.Sprintf("GET k%d", i%5))
-		if ok, got := c.reply(), c.reply(); ok != "OK" || got != fmt.Sprint(i) {
+		c.SendAll(fmt.Sprintf("SET k%d %d", i%5, i), fmt.Sprintf("GET k%d", i%5))
+		if ok, got := c.Next(), c.Next(); ok != "OK" || got != fmt.Sprint(i) {
 			t.Fatalf("SET %s, GET %q, want %d", ok, got, i)
 		}
 	}
 	for _, level := range []string{"LEASE", "BOUNDED 5000", "LOCAL", "LINEARIZABLE", "DEFAULT"} {
-		c.ask("VEGA CONSISTENCY "+level, "OK")
-		c.ask("VEGA CONSISTENCY", strings.ToLower(level))
-		c.send("GET k1")
-		if got := c.reply(); strings.HasPrefix(got, "-") {
+		c.Want("+OK", "VEGA CONSISTENCY "+level)
+		c.Want(strings.ToLower(level), "VEGA CONSISTENCY")
+		c.Send("GET k1")
+		if got := c.Next(); strings.HasPrefix(got, "-") {
 			t.Errorf("GET at level %s = %q, want no error", level, got)
 		}
 	}
-	c.ask("VEGA CONSISTENCY sometimes", "-ERR unknown level 'sometimes': linearizable, lease, session, bounded <ms>, local or default")
-	c.ask("VEGA CONSISTENCY BOUNDED", "-ERR syntax error")
-	c.ask("VEGA CONSISTENCY BOUNDED -1", "-ERR the age is not a number of milliseconds up to 3600000")
+	c.Want("-ERR unknown level 'sometimes': linearizable, lease, session, bounded <ms>, local or default",
+		"VEGA CONSISTENCY sometimes")
+	c.Want("-ERR syntax error", "VEGA CONSISTENCY BOUNDED")
+	c.Want("-ERR the age is not a number of milliseconds up to 3600000", "VEGA CONSISTENCY BOUNDED -1")
 }
 
 func testInfoKeyspace(t *testing.T, r *testRouter) {
 	c := r.dial()
-	c.ask("MSET a 1 b 2 c 3 d 4", "OK")
-	c.ask("SELECT 15", "OK")
-	c.ask("SETEX a 1000 1", "OK")
-	c.ask("SET b 2", "OK")
+	c.Want("+OK", "MSET a 1 b 2 c 3 d 4")
+	c.Want("+OK", "SELECT 15")
+	c.Want("+OK", "SETEX a 1000 1")
+	c.Want("+OK", "SET b 2")
 	const want = "# Keyspace\r\ndb0:keys=4,expires=0,avg_ttl=0\r\ndb15:keys=2,expires=1,avg_ttl=0\r\n"
 	for _, request := range []string{"INFO keyspace", "INFO"} {
 		r.eventually(request+" has the keys", func() bool { // INFO does not wait for a slow leader
-			c.send(request)
-			return strings.Contains(string(c.verbatim()), want)
+			c.Send(request)
+			return strings.Contains(c.Receive(), want)
 		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // Clients of a router wait for elements that other clients add, and each element is handed out once.
@@ -21,17 +23,17 @@ func testWaiting(t *testing.T, r *testRouter) {
 	} {
 		c := r.dial()
 		began := time.Now()
-		c.send(test.request, "PING")
+		c.SendAll(test.request, "PING")
 		time.Sleep(20 * time.Millisecond) // usually it waits by now; if not, the reply is the same
-		other.send(test.push)
-		other.reply()
-		if got := c.reply(); got != test.want {
+		other.Send(test.push)
+		other.Next()
+		if got := c.Next(); got != test.want {
 			t.Errorf("%s: %q, want %q", test.request, got, test.want)
 		}
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("%s: answered after %v", test.request, took)
 		}
-		if got := c.reply(); got != "PONG" {
+		if got := c.Next(); got != "PONG" {
 			t.Errorf("behind %s: %q", test.request, got)
 		}
 	}
@@ -43,11 +45,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 		c := r.dial()
 		go func() {
 			for {
-				if _, err := fmt.Fprint(c, "BRPOP {q}uick {q}ueue 0\r\n"); err != nil {
-					return
-				}
-				job, err := c.tryReply()
-				if err != nil || !strings.HasPrefix(job, "[") {
+				job := resptest.Format(c.Do("BRPOP {q}uick {q}ueue 0"))
+				if !strings.HasPrefix(job, "[") {
 					return
 				}
 				done <- job
@@ -55,8 +54,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 		}()
 	}
 	for i := range jobs {
-		other.send(fmt.Sprintf("LPUSH {q}%s %d", [...]string{"uick", "ueue"}[i%2], i))
-		other.reply()
+		other.Send(fmt.Sprintf("LPUSH {q}%s %d", [...]string{"uick", "ueue"}[i%2], i))
+		other.Next()
 	}
 	seen := map[string]bool{}
 	for timeout := time.After(time.Minute); len(seen) < jobs; {
@@ -77,15 +76,15 @@ func testWaiting(t *testing.T, r *testRouter) {
 func testWaitingForNewEntries(t *testing.T, r *testRouter) {
 	c := r.dial()
 	other := r.dial()
-	c.send("XREAD COUNT 1 BLOCK 0 STREAMS {w}s $")
+	c.Send("XREAD COUNT 1 BLOCK 0 STREAMS {w}s $")
 	replies := make(chan string, 1)
 	go func() {
-		reply, err := c.tryReply()
-		replies <- fmt.Sprint(reply, err)
+		reply, err := c.TryReceive()
+		replies <- fmt.Sprint(resptest.Format(reply), err)
 	}()
 	r.eventually("XREAD is answered", func() bool {
-		other.send("XADD {w}s * f new")
-		other.reply()
+		other.Send("XADD {w}s * f new")
+		other.Next()
 		return len(replies) > 0
 	})
 	if got := <-replies; !strings.HasSuffix(got, " [f new]]]]]<nil>") {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	var status wire.Status
 	var body string
 	var failure error
@@ -29,7 +29,7 @@ func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t
 		err    error
 		want   string
 	}{
-		{wire.OK, "+fine\r\n", nil, "fine"},
+		{wire.OK, "+fine\r\n", nil, "+fine"},
 		{wire.OK, "-ERR no\r\n", nil, "-ERR no"},
 		{wire.OK, "-MOVED 1 10.0.0.1:8342\r\n", nil, "-TRYAGAIN the key's partition is moving; nothing was executed"},
 		{wire.OK, "-ASK 1 10.0.0.1:8342\r\n", nil, "-TRYAGAIN the key's partition is moving; nothing was executed"},
@@ -48,6 +48,6 @@ func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t
 		status = tc.status
 		body = tc.body
 		failure = tc.err
-		c.ask("GET "+f.keyIn(1, 0), tc.want)
+		c.Want(tc.want, "GET "+f.keyIn(1, 0))
 	}
 }

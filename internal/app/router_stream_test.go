@@ -21,12 +21,12 @@ import (
 func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
 	const n = 8                                                         // a new connection may have so many pending
 	for _, line := range []string{"GETSET k v", "EVAL return(1) 1 k"} { // neither joins a bundle
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		b := newBlocker()
 		b.on(f, func([]string) bool { return true })
 		r := startRouter(t, f)
 		c := r.dial()
-		c.send(slices.Repeat([]string{line}, n)...)
+		c.SendAll(slices.Repeat([]string{line}, n)...)
 		r.eventually("all are sent", func() bool {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -34,7 +34,7 @@ func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
 		})
 		close(b.release)
 		for range n {
-			c.reply()
+			c.Next()
 		}
 		f.mu.Lock()
 		for i, req := range f.requests[1:] {
@@ -48,13 +48,13 @@ func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
 
 func TestStream_WritesWhoseRepliesAreLostTakeEffectOnce(t *testing.T) {
 	const n = 300
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	var replies atomic.Int64
 	f.losesReply = func() bool { return replies.Add(1)%7 < 3 }
 	c := startRouter(t, f).dial()
-	c.send(slices.Repeat([]string{"INCR k"}, n)...)
+	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
 	for i := range n {
-		if got := c.reply(); got != fmt.Sprint(i+1) {
+		if got := c.Next(); got != fmt.Sprint(i+1) {
 			t.Errorf("reply %d is %q", i+1, got)
 		}
 	}
@@ -62,16 +62,16 @@ func TestStream_WritesWhoseRepliesAreLostTakeEffectOnce(t *testing.T) {
 
 func TestBundle_ShortCommandsOfOnePartitionShareRequests(t *testing.T) {
 	const n = 3000
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	c := startRouter(t, f).dial()
-	c.send(slices.Repeat([]string{"INCR k"}, n)...)
-	c.send(slices.Repeat([]string{"GET k", "STRLEN k"}, n/2)...)
+	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
+	c.SendAll(slices.Repeat([]string{"GET k", "STRLEN k"}, n/2)...)
 	for i := range 2 * n {
 		want := fmt.Sprint(min(i+1, n))
 		if i >= n && i%2 == 1 {
 			want = "4"
 		}
-		if got := c.reply(); got != want {
+		if got := c.Next(); got != want {
 			t.Fatalf("reply %d is %q, want %q", i+1, got, want)
 		}
 	}
@@ -82,13 +82,13 @@ func TestBundle_ShortCommandsOfOnePartitionShareRequests(t *testing.T) {
 
 func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
 	const n = 1000
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	var replies atomic.Int64
 	f.losesReply = func() bool { return replies.Add(1) == 3 } // a repeated read must not see later writes
 	c := startRouter(t, f).dial()
-	c.send(slices.Repeat([]string{"INCR k", "GET k"}, n)...)
+	c.SendAll(slices.Repeat([]string{"INCR k", "GET k"}, n)...)
 	for i := range 2 * n {
-		if got, want := c.reply(), fmt.Sprint(i/2+1); got != want {
+		if got, want := c.Next(), fmt.Sprint(i/2+1); got != want {
 			t.Fatalf("reply %d is %q, want %q", i+1, got, want)
 		}
 	}
@@ -104,7 +104,7 @@ func TestBundle_ReadsThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
 		"a large reply":    {Status: wire.TooLarge},
 		"the output limit": {Body: []byte("*2\r\n$1\r\nv\r\n-" + command.ErrReplyLimit.Error() + "\r\n")},
 	} {
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		var refused atomic.Int64
 		f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 			_, bundled := commandsOf(t, req)
@@ -115,9 +115,9 @@ func TestBundle_ReadsThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
 			return bundled, nil
 		}
 		c := startRouter(t, f).dial()
-		c.ask("SET {t}a v", "OK")
-		c.send("GET {t}a", "GET {t}b")
-		if a, b := c.reply(), c.reply(); a != "v" || b != "(nil)" || refused.Load() != 1 {
+		c.Want("+OK", "SET {t}a v")
+		c.SendAll("GET {t}a", "GET {t}b")
+		if a, b := c.Next(), c.Next(); a != "v" || b != "(nil)" || refused.Load() != 1 {
 			t.Errorf("%s: %q and %q, after %d refusals", what, a, b, refused.Load())
 		}
 	}
@@ -125,15 +125,15 @@ func TestBundle_ReadsThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
 
 func TestStream_FailingWritesAreNotResentEndlessly(t *testing.T) {
 	const n = 500
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Status = wire.MemoryLimit
 		return true, nil
 	}
 	c := startRouter(t, f).dial()
-	c.send(slices.Repeat([]string{"GETSET k v"}, n)...)
+	c.SendAll(slices.Repeat([]string{"GETSET k v"}, n)...)
 	for i := range n {
-		if got := c.reply(); !strings.HasPrefix(got, "-OOM") {
+		if got := c.Next(); !strings.HasPrefix(got, "-OOM") {
 			t.Fatalf("reply %d is %q", i+1, got)
 		}
 	}
@@ -146,7 +146,7 @@ func TestStream_FailingWritesAreNotResentEndlessly(t *testing.T) {
 func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 	const n = 200
 	for _, status := range []wire.Status{wire.UnknownOutcome, wire.Unavailable, wire.Timeout} {
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 			if args, _ := commandArgs(t, req); args[0] != "GETSET" {
 				return false, nil
@@ -157,21 +157,21 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 		c := startRouter(t, f).dial()
 		pipeline := append(slices.Repeat([]string{"INCR k"}, n), "INCR other")
 		pipeline[1] = "GETSET k 0"
-		c.send(pipeline...)
+		c.SendAll(pipeline...)
 		for i := range n {
-			if got := c.reply(); strings.HasPrefix(got, "-") != (i > 0) {
+			if got := c.Next(); strings.HasPrefix(got, "-") != (i > 0) {
 				t.Fatalf("%v: reply %d is %q", status, i+1, got)
 			}
 		}
-		if got := c.reply(); got != "1" {
+		if got := c.Next(); got != "1" {
 			t.Errorf("%v: another key: %q", status, got)
 		}
-		c.ask("INCR k", "2")
+		c.Want(2, "INCR k")
 	}
 }
 
 func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		args, _ := commandArgs(t, req)
 		if slices.Contains(args, "APPEND") {
@@ -181,9 +181,9 @@ func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) 
 		return reply.Status != wire.OK, nil
 	}
 	c := startRouter(t, f).dial()
-	c.send("INCR k", "INCR k", "APPEND k 0", "DEL k")
+	c.SendAll("INCR k", "INCR k", "APPEND k 0", "DEL k")
 	for _, want := range []string{"1", "2", "-OOM full", "1"} {
-		if got := c.reply(); got != want {
+		if got := c.Next(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -193,15 +193,15 @@ func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) 
 func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) {
 			time.Sleep(50 * time.Millisecond) // the disk
 			return false, nil
 		}
 		c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 500 * time.Millisecond }).dial()
-		c.send(slices.Repeat([]string{"INCR k", "GETRANGE k 0 1"}, 7)...)
+		c.SendAll(slices.Repeat([]string{"INCR k", "GETRANGE k 0 1"}, 7)...)
 		for range 14 {
-			if got := c.reply(); strings.HasPrefix(got, "-") {
+			if got := c.Next(); strings.HasPrefix(got, "-") {
 				t.Fatal(got)
 			}
 		}
@@ -209,7 +209,7 @@ func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 }
 
 func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if args, _ := commandArgs(t, req); args[1] == "version" {
 			reply.Body = []byte("*1\r\n$1\r\n7\r\n")
@@ -219,11 +219,11 @@ func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 		return true, nil
 	}
 	c := startRouter(t, f).dial()
-	c.ask("WATCH k", "OK")
-	c.ask("MULTI", "OK")
-	c.ask("INCR k", "QUEUED")
-	c.send("EXEC")
-	if got := string(c.verbatim()); got != "*-1\r\n" {
+	c.Want("+OK", "WATCH k")
+	c.Want("+OK", "MULTI")
+	c.Want("+QUEUED", "INCR k")
+	c.Send("EXEC")
+	if got := c.Receive(); got != "*-1\r\n" {
 		t.Errorf("EXEC = %q, want a nil array", got)
 	}
 }
@@ -231,7 +231,7 @@ func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 // The attempts of the later scripts time out while they wait at the node for the earlier ones.
 func TestStream_WaitingBehindOwnScriptsUsesNoDeadline(t *testing.T) {
 	const scripts = 12
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if req.Flags&wire.FlagAfter != 0 && req.After != 0 {
 			return true, context.DeadlineExceeded
@@ -240,9 +240,9 @@ func TestStream_WaitingBehindOwnScriptsUsesNoDeadline(t *testing.T) {
 		return true, nil
 	}
 	c := startRouter(t, f).dial()
-	c.send(slices.Repeat([]string{"EVAL return(1) 1 k"}, scripts)...)
+	c.SendAll(slices.Repeat([]string{"EVAL return(1) 1 k"}, scripts)...)
 	for range scripts {
-		if got := c.reply(); got != "1" {
+		if got := c.Next(); got != "1" {
 			t.Errorf("a script returned %q, want 1", got)
 		}
 	}
@@ -255,7 +255,7 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 		{script, "INCR k"},
 		{"EVAL return(1) 1 a", "EVAL return(1) 1 b", script, "INCR k"},
 	} {
-		f := newFakeCluster(t)
+		f := newFakeProxyClient(t)
 		var requests atomic.Int64
 		f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 			if requests.Add(1) == 1 {
@@ -266,9 +266,9 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 			return true, nil
 		}
 		c := startRouter(t, f).dial()
-		c.send(pipeline...)
+		c.SendAll(pipeline...)
 		for _, command := range pipeline {
-			if got := c.reply(); !strings.HasPrefix(got, "-") {
+			if got := c.Next(); !strings.HasPrefix(got, "-") {
 				t.Errorf("%q: %s was executed", pipeline, command)
 			}
 		}
@@ -277,7 +277,7 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 
 // Scripts within one partition need no coordinator, so they must not fail with it.
 func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	var detours atomic.Int64
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if req.OpFlags&wire.CommandAcross != 0 {
@@ -290,9 +290,9 @@ func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
 	}
 	c := startRouter(t, f).dial()
 	pipeline := slices.Repeat([]string{"EVAL return(1) 1 a", "EVAL return(1) 1 b"}, 10)
-	c.send(pipeline...)
+	c.SendAll(pipeline...)
 	for i := range pipeline {
-		if got := c.reply(); got != "1" {
+		if got := c.Next(); got != "1" {
 			t.Fatalf("reply %d is %q", i+1, got)
 		}
 	}
@@ -304,22 +304,22 @@ func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
 // A client may disconnect without reading. The first reply then ends its connection.
 func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
 	const n = 300
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
-	c.send(slices.Repeat([]string{"INCR k"}, n)...)
+	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
 	r.eventually("all are pending", func() bool { return r.Server().Stats().InFlight == n })
 	close(b.release)
 	for range n {
-		c.reply()
+		c.Next()
 	}
 }
 
 // The reply of a script has no log index, so only the leader is certain to have its writes.
 func TestSessionRead_IncludesAnEarlierScriptOfItsConnection(t *testing.T) {
-	f := newFakeCluster(t)
+	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Body = []byte(":1\r\n")
 		if !req.Writes() {
@@ -330,9 +330,9 @@ func TestSessionRead_IncludesAnEarlierScriptOfItsConnection(t *testing.T) {
 		return true, nil
 	}
 	c := startRouter(t, f).dial()
-	c.ask("VEGA CONSISTENCY session", "OK")
-	c.ask("GET k", "linearizable")
-	c.ask("GET k", "session")
-	c.ask("EVAL return(1) 1 k", "1")
-	c.ask("GET k", "linearizable")
+	c.Want("+OK", "VEGA CONSISTENCY session")
+	c.Want("+linearizable", "GET k")
+	c.Want("+session", "GET k")
+	c.Want(1, "EVAL return(1) 1 k")
+	c.Want("+linearizable", "GET k")
 }

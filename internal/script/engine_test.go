@@ -11,6 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func load(t testing.TB, e *Engine, source string) *Script {
@@ -92,7 +93,7 @@ func TestRun_CommandsRepliesBecomeLuaValues(t *testing.T) {
 			}
 			return append(dst, c.reply...)
 		}})
-		if want := fmt.Sprintf("$%d\r\n%s\r\n", len(c.want), c.want); string(w.Buf) != want {
+		if want := resptest.Bulk(c.want); string(w.Buf) != want {
 			t.Errorf("%q: got %q, want %q", c.reply, w.Buf, want)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // These tests compare the engine with a real redis-server of version 7.2 or later. They are run by
@@ -29,19 +30,19 @@ import (
 // A bench runs scripts in Redis and in the engine. The engine's commands go to another database of the same
 // server, so that both see equal data.
 type bench struct {
-	redis  *realredis.Conn
-	data   [4]*realredis.Conn // for the engine, by RESP version
+	redis  *resptest.Client
+	data   [4]*resptest.Client // for the engine, by RESP version
 	engine *Engine
-	server *realredis.Conn // a VegaDB that takes the place of the engine; nil: none
+	server *resptest.Client // a VegaDB that takes the place of the engine; nil: none
 	resp   int
 }
 
 func newBench(t *testing.T, version int) *bench {
 	socket := realredis.Start(t)
 	hello := fmt.Sprintf("HELLO %d", version)
-	b := &bench{redis: realredis.Dial(t, socket, hello), engine: New(Options{}), resp: version}
+	b := &bench{redis: resptest.Dial(t, socket, hello), engine: New(Options{}), resp: version}
 	for v := 2; v <= 3; v++ {
-		b.data[v] = realredis.Dial(t, socket, fmt.Sprintf("HELLO %d", v), "SELECT 1")
+		b.data[v] = resptest.Dial(t, socket, fmt.Sprintf("HELLO %d", v), "SELECT 1")
 	}
 	return b
 }
@@ -50,9 +51,9 @@ func newBench(t *testing.T, version int) *bench {
 func (b *bench) replies(source string, keys []string, args ...string) (redis, ours string) {
 	command := append([]string{"EVAL", source, strconv.Itoa(len(keys))}, keys...)
 	command = append(command, args...)
-	redis = b.redis.Do(command...)
+	redis = b.redis.Do(command)
 	if b.server != nil {
-		return redis, b.server.Do(command...)
+		return redis, b.server.Do(command)
 	}
 
 	w := resp.Writer{Proto: b.resp}
@@ -72,7 +73,7 @@ func (b *bench) call(dst []byte, version int, args [][]byte) []byte {
 	for i, a := range args {
 		words[i] = string(a)
 	}
-	reply := b.data[version].Do(words...)
+	reply := b.data[version].Do(words)
 	if strings.HasPrefix(reply, "-ERR unknown command") {
 		reply = "-ERR Unknown Redis command called from script\r\n"
 	}
@@ -170,7 +171,7 @@ local read = {none = {'GET', key}, string = {'GET', key}, list = {'LRANGE', key,
 return {kind, redis.call(unpack(read[kind]))}`
 
 // comparePrograms needs a connection to the data that our scripts change.
-func (b *bench) comparePrograms(t *testing.T, data *realredis.Conn) {
+func (b *bench) comparePrograms(t *testing.T, data *resptest.Client) {
 	property.Check(t, func(t *rapid.T) {
 		b.redis.Do("FLUSHALL")
 		data.Do("DEL", "a", "b", "c")
@@ -194,7 +195,7 @@ func (b *bench) comparePrograms(t *testing.T, data *realredis.Conn) {
 func CompareServer(t *testing.T, address string) {
 	for version := 2; version <= 3; version++ {
 		b := newBench(t, version)
-		b.server = realredis.Dial(t, address, fmt.Sprintf("HELLO %d", version))
+		b.server = resptest.Dial(t, address, fmt.Sprintf("HELLO %d", version))
 		if version == 2 {
 			b.compareExpressions(t)
 		}

@@ -33,10 +33,13 @@ func all() []*command.Type {
 // Table returns the table of all commands and types. Each call returns the same table.
 func Table() *command.Table { return table() }
 
-var table = sync.OnceValue(func() *command.Table {
+var table = sync.OnceValue(NewTable)
+
+// NewTable builds a separate table, whose specs a test may change.
+func NewTable() *command.Table {
 	t, err := command.NewTable(all(), keys.Commands(), catalog.Commands())
 	if err != nil {
 		panic(err) // a programming error, which every test finds
 	}
 	return t
-})
+}

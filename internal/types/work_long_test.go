@@ -19,6 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -89,8 +90,7 @@ func workRequests(t *testing.T, x *commandtest.Executor) (all [][][]byte) {
 		for name := range strings.SplitSeq(names, ",") {
 			args := words(name + " " + rest)
 			if _, key, ok := strings.Cut(rest, "payload:"); ok {
-				_, payload, _ := strings.Cut(x.Line("DUMP original:"+key), "\r\n")
-				args[3] = []byte(strings.TrimSuffix(payload, "\r\n"))
+				args[3] = []byte(resptest.Words(x.Line("DUMP original:" + key)))
 			}
 			all = append(all, args)
 		}

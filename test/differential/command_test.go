@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -49,7 +50,7 @@ func values(reply []byte, n int64) (words []string, rest []byte) {
 
 // info returns what COMMAND INFO says of a command, without its subcommands and the notes for
 // people; nil if the server does not have it.
-func info(c *realredis.Conn, name string) []string {
+func info(c *resptest.Client, name string) []string {
 	const fields = 9 // name, arity, flags, three key positions, categories, tips, key specifications
 	_, reply, _ := resp.CutReply([]byte(c.Do("COMMAND", "INFO", name)))
 	entry, reply, _ := resp.CutReply(reply)
@@ -64,8 +65,8 @@ func info(c *realredis.Conn, name string) []string {
 	return slices.DeleteFunc(words, func(word string) bool { return mayDiffer(name, word) })
 }
 
-func dialBoth(t *testing.T) (redis, vega *realredis.Conn) {
-	return realredis.Dial(t, realredis.Start(t)), realredis.Dial(t, vegadbtest.Start(t).Addr())
+func dialBoth(t *testing.T) (redis, vega *resptest.Client) {
+	return resptest.Dial(t, realredis.Start(t)), resptest.Dial(t, vegadbtest.Start(t).Addr())
 }
 
 func TestCommandInfo_IsThatOfRedisForEveryCommand(t *testing.T) {
@@ -98,15 +99,15 @@ func TestCommandGetKeysAndFlags_IsThatOfRedis(t *testing.T) {
 		for _, step := range g.sequence(seed+1, "") {
 			name := strings.ToLower(step.args[0])
 			request := append([]string{"COMMAND", "GETKEYSANDFLAGS"}, step.args...)
-			want := redis.Do(request...)
+			want := redis.Do(request)
 			// In an invalid request, the servers may take different arguments for keys.
-			if reported[name] || want[0] == '-' || redis.Do(step.args...)[0] == '-' {
+			if reported[name] || want[0] == '-' || redis.Do(step.args)[0] == '-' {
 				continue
 			}
 			compared++
 			differs := func(word string) bool { return mayDiffer(name, word) }
 			wanted, _ := values([]byte(want), 1)
-			got, _ := values([]byte(vega.Do(request...)), 1)
+			got, _ := values([]byte(vega.Do(request)), 1)
 			if !slices.Equal(slices.DeleteFunc(got, differs), slices.DeleteFunc(wanted, differs)) {
 				reported[name] = true
 				t.Errorf("%.200q\nVegaDB: %.200q\nRedis:  %.200q", step.args, got, wanted)

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -84,8 +85,8 @@ func TestPipelines_GiveTheRepliesOfRedisAtAnySize(t *testing.T) {
 // A comparison has connections to both servers, and knows the differences found so far.
 type comparison struct {
 	t           *testing.T
-	addresses   [2]string          // of Redis and of VegaDB
-	redis, vega [4]*realredis.Conn // by RESP version
+	addresses   [2]string           // of Redis and of VegaDB
+	redis, vega [4]*resptest.Client // by RESP version
 	allowed     []allowance
 	seen        map[string]bool
 	missing     map[string][]string // commands, by server
@@ -122,7 +123,13 @@ func compareWith(t *testing.T, address string) *comparison {
 
 func (c *comparison) connect(version int) {
 	hello := fmt.Sprintf("HELLO %d", version)
-	c.redis[version], c.vega[version] = realredis.Dial(c.t, c.addresses[0], hello), realredis.Dial(c.t, c.addresses[1], hello)
+	dial := func(address string) *resptest.Client {
+		conn := resptest.Dial(c.t, address, hello)
+		conn.Timeout = 10 * time.Second // a generated command may block
+		return conn
+	}
+	c.redis[version] = dial(c.addresses[0])
+	c.vega[version] = dial(c.addresses[1])
 }
 
 func whole(pattern string) *regexp.Regexp { return regexp.MustCompile("(?is)^(?:" + pattern + ")$") }
@@ -138,7 +145,7 @@ func (c *comparison) skipUnknown(g *grammar) {
 // known reports whether both servers have a command.
 func (c *comparison) known(command string) bool {
 	known := true
-	for name, conn := range map[string]*realredis.Conn{"VegaDB": c.vega[2], "Redis": c.redis[2]} {
+	for name, conn := range map[string]*resptest.Client{"VegaDB": c.vega[2], "Redis": c.redis[2]} {
 		if info, _ := parse(conn.Do("COMMAND", "INFO", command)); len(info.items) == 1 && info.items[0].items != nil {
 			continue
 		}
@@ -234,7 +241,7 @@ func (c *comparison) run(version int, steps []step) *difference {
 }
 
 // compare returns the first difference of the replies.
-func (c *comparison) compare(redis, vega *realredis.Conn, steps []step, same func(s step, redis, vega reply) bool) *difference {
+func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same func(s step, redis, vega reply) bool) *difference {
 	commands := make([][]string, len(steps))
 	for i, s := range steps {
 		commands[i] = s.words()
@@ -273,7 +280,7 @@ func (c *comparison) allows(s step, redis, vega reply) bool {
 }
 
 // dump returns the commands that read all data.
-func (c *comparison) dump(redis *realredis.Conn) []step {
+func (c *comparison) dump(redis *resptest.Client) []step {
 	all, _ := parse(redis.Do("KEYS", "*"))
 	steps := []step{{args: []string{"KEYS", "*"}, how: "unordered"}}
 	for _, item := range all.items {

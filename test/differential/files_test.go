@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -21,7 +22,7 @@ import (
 
 // oldServer is a real server with a directory for its files.
 type oldServer struct {
-	*realredis.Conn
+	*resptest.Client
 	address, dir string
 }
 
@@ -31,7 +32,7 @@ func startOld(t *testing.T, program, dir string, options ...string) oldServer {
 	realredis.StartProgram(t, program, append([]string{"--port", port, "--dir", dir}, options...)...)
 	s := oldServer{address: "127.0.0.1:" + port, dir: dir}
 	for { // a server that loads may not answer for a long time
-		if s.Conn = realredis.Dial(t, s.address); strings.HasPrefix(s.Do("DBSIZE"), ":") {
+		if s.Client = resptest.Dial(t, s.address); strings.HasPrefix(s.Do("DBSIZE"), ":") {
 			return s
 		}
 		s.Close()
@@ -77,7 +78,7 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 	for _, d := range result.Differences {
 		t.Errorf("%s: database %d, %q: %s", what, d.Database, d.Key, d.What)
 		for _, address := range []string{from, to} {
-			t.Logf("%.400q", realredis.Dial(t, address, fmt.Sprint("SELECT ", d.Database)).Do("DUMP", d.Key))
+			t.Logf("%.400q", resptest.Dial(t, address, fmt.Sprint("SELECT ", d.Database)).Do("DUMP", d.Key))
 		}
 	}
 	return result.Keys
@@ -86,7 +87,8 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 // setsInAFile is the number of data sets that share the files of one server.
 const setsInAFile = 500
 
-// TestFiles_RandomDataMovesByFiles lets real servers write snapshots of generated data sets, loads them into VegaDB, and
+// TestFiles_RandomDataMovesByFiles lets real servers write snapshots of generated data sets, loads them
+// into VegaDB, and
 // starts a real server on VegaDB's dump.
 func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
@@ -104,7 +106,8 @@ func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 	})
 }
 
-// encodings returns options with which small values get the encodings of large ones, or are written without compression.
+// encodings returns options with which small values get the encodings of large ones, or are written
+// without compression.
 func encodings(n uint64) []string {
 	options := "--appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0"
 	if n&1 != 0 {
@@ -122,7 +125,8 @@ const keepSet = `for _, key in ipairs(redis.call('keys', '*')) do
   redis.call('move', ARGV[1] .. key, 9)
 end`
 
-// serversAgree is false for odd arguments with which Redis 7, Redis 8 and Valkey differ from each other, or from their own replicas.
+// serversAgree is false for odd arguments with which Redis 7, Redis 8 and Valkey differ from each other,
+// or from their own replicas.
 func serversAgree(s step) bool {
 	switch name := s.args[0]; {
 	case slices.Contains(s.args, "ENTRIESREAD"): // newer servers lower a number that is above the length
@@ -137,16 +141,19 @@ func serversAgree(s step) bool {
 	return true
 }
 
-// generateSets creates data sets. The first half ends in the base of the append-only directory, the second half in its commands.
+// generateSets creates data sets. The first half ends in the base of the append-only directory, the second
+// half in its commands.
 func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 	for seed := first; seed < first+setsInAFile; seed++ {
 		var commands [][]string
 		for _, s := range g.sequence(seed, *only) {
-			if serversAgree(s) && s.args[0] != "FLUSHALL" && s.args[0] != "FUNCTION" { // these would delete earlier sets
+			// these would delete earlier sets
+			if serversAgree(s) && s.args[0] != "FLUSHALL" && s.args[0] != "FUNCTION" {
 				commands = append(commands, s.words())
 			}
 		}
-		replies := old.Pipeline(append(commands, []string{"SELECT", "0"}, []string{"EVAL", keepSet, "0", fmt.Sprint(seed, ":")}))
+		replies := old.Pipeline(append(commands, []string{"SELECT", "0"},
+			[]string{"EVAL", keepSet, "0", fmt.Sprint(seed, ":")}))
 		if reply := replies[len(replies)-1]; reply != "$-1\r\n" {
 			t.Fatalf("seed %d: %s", seed, reply)
 		}
@@ -167,12 +174,13 @@ func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 		t.Fatal("no append-only files:", err)
 	}
 	for _, file := range appendOnly { // through a pipe, so that only the content tells
-		out, err := exec.Command("sh", "-c", `"$0" load --addr "$1" - <"$2"`, clustertest.Client(t), vega, file).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "BGSAVE") || realredis.Dial(t, vega).Do("DBSIZE") != ":0\r\n" {
+		out, err := exec.Command("sh", "-c", `"$0" load --addr "$1" - <"$2"`, clustertest.Client(t), vega,
+			file).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "BGSAVE") || resptest.Dial(t, vega).Do("DBSIZE") != ":0\r\n" {
 			t.Errorf("%s is not refused: %s", file, out)
 		}
 	}
-	file := save(t, old.Conn)
+	file := save(t, old.Client)
 	vegaClient(t, "load", "--addr", vega, file)
 	keys = compareAll(t, filepath.Base(file), old.address, vega)
 	back := startOld(t, program, dumpFor(t, program, vega), "--sanitize-dump-payload", "yes")
@@ -190,7 +198,8 @@ func TestFiles_MayHaveValuesOfModules(t *testing.T) {
 		old.Do("DEBUG", "POPULATE", "100")
 		hasModule := old.Do("VADD", "vectors", "VALUES", "2", "1", "2", "a") == ":1\r\n"
 		vega := vegadbtest.Start(t).Addr()
-		out, _ := exec.Command(clustertest.Client(t), "load", "--addr", vega, "--on-error", "skip", save(t, old.Conn)).CombinedOutput()
+		out, _ := exec.Command(clustertest.Client(t), "load", "--addr", vega, "--on-error", "skip",
+			save(t, old.Client)).CombinedOutput()
 		if strings.Contains(string(out), `"vectors"`) != hasModule {
 			t.Errorf("the key of a module must be reported: %s", out)
 		}
@@ -209,7 +218,7 @@ func TestFiles_OfClusterNodesAreRead(t *testing.T) {
 		}
 		old.Do("RPUSH", "b", "1")
 		vega := vegadbtest.Start(t).Addr()
-		vegaClient(t, "load", "--addr", vega, save(t, old.Conn))
+		vegaClient(t, "load", "--addr", vega, save(t, old.Client))
 		if n := compareAll(t, "a cluster's node", old.address, vega); n != 2 {
 			t.Errorf("%d keys", n)
 		}

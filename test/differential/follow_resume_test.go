@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -31,8 +32,8 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer db.Close()
-			old := realredis.Dial(t, source.Address)
-			vega := realredis.Dial(t, target.Address)
+			old := resptest.Dial(t, source.Address)
+			vega := resptest.Dial(t, target.Address)
 			old.Do("SELECT", "3")
 			vega.Do("SELECT", "3")
 			for _, value := range []string{"first", "second", "third"} {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -48,13 +49,13 @@ func followGenerated(t *testing.T, program string) {
 		seed = uint64(time.Now().UnixMilli())
 	}
 	t.Logf("seed %d", seed)
-	old := realredis.Dial(t, source.Address)
-	vega := realredis.Dial(t, target.Address)
+	old := resptest.Dial(t, source.Address)
+	vega := resptest.Dial(t, target.Address)
 	run := func(n int) {
 		for range n {
 			for _, s := range g.sequence(seed, *only) {
 				if serversAgree(s) {
-					old.Do(s.words()...)
+					old.Do(s.words())
 				}
 			}
 			seed++

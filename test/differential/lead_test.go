@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/lead"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -50,8 +51,8 @@ func leadGenerated(t *testing.T, program string) {
 		seed = uint64(time.Now().UnixMilli())
 	}
 	t.Logf("seed %d", seed)
-	vega := realredis.Dial(t, node.Addr())
-	old := realredis.Dial(t, replica.Address)
+	vega := resptest.Dial(t, node.Addr())
+	old := resptest.Dial(t, replica.Address)
 	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") { // it cannot have hashes whose fields expire
 		g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return f.name[0] == 'H' && strings.Contains(f.name, "EX") })
 	}
@@ -60,7 +61,7 @@ func leadGenerated(t *testing.T, program string) {
 	run := func(n int) {
 		for range n {
 			for _, s := range g.sequence(seed, *only) {
-				vega.Do(s.words()...)
+				vega.Do(s.words())
 			}
 			seed++
 		}

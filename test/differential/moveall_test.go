@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -47,14 +48,14 @@ func moveAll(t *testing.T, program string) {
 		_, port, _ := strings.Cut(from, ":")
 		realredis.StartProgram(t, program, "--port", port)
 		const step = 5000 // short enough for the longest wait for a reply
-		for old, n := realredis.Dial(t, from), 0; n < *moveKeys; n += step {
+		for old, n := resptest.Dial(t, from), 0; n < *moveKeys; n += step {
 			if reply := old.Do("EVAL", fillScript, "0", strconv.Itoa(n), strconv.Itoa(min(n+step, *moveKeys)-1)); reply != "$-1\r\n" {
 				t.Fatal(reply)
 			}
 		}
 		done("%d keys created", *moveKeys)
 	}
-	old := realredis.Dial(t, from)
+	old := resptest.Dial(t, from)
 	file := save(t, old)
 	done("saved to a file")
 
@@ -64,7 +65,7 @@ func moveAll(t *testing.T, program string) {
 		free(t, file)
 	}
 	size := old.Do("DBSIZE")
-	if got := realredis.Dial(t, node.Addr()).Do("DBSIZE"); got != size {
+	if got := resptest.Dial(t, node.Addr()).Do("DBSIZE"); got != size {
 		t.Errorf("VegaDB has %s keys, want %s", strings.TrimSpace(got), strings.TrimSpace(size))
 	}
 	done("VegaDB started on it")
@@ -94,7 +95,7 @@ func free(t *testing.T, path string) {
 }
 
 // save lets a server write a snapshot and returns its path.
-func save(t *testing.T, server *realredis.Conn) string {
+func save(t *testing.T, server *resptest.Client) string {
 	if reply := server.Do("BGSAVE"); !strings.HasPrefix(reply, "+") {
 		t.Fatal(reply)
 	}
@@ -106,6 +107,6 @@ func save(t *testing.T, server *realredis.Conn) string {
 	if !strings.Contains(info, "rdb_last_bgsave_status:ok") {
 		t.Fatalf("the server could not save: is the disk full? %s", info)
 	}
-	setting := func(name string) string { return strings.Split(server.Do("CONFIG", "GET", name), "\r\n")[4] }
+	setting := func(name string) string { return resptest.Strings(server.Do("CONFIG GET", name))[1] }
 	return filepath.Join(setting("dir"), setting("dbfilename"))
 }

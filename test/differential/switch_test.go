@@ -22,6 +22,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/authority"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -80,11 +81,11 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 	"cluster": func(t *testing.T, program string) oldWorld {
 		const primaries = 3
 		var ports [primaries]string
-		var nodes [primaries]*realredis.Conn
+		var nodes [primaries]*resptest.Client
 		for i := range ports {
 			ports[i] = freePort(t)
 			realredis.StartProgram(t, program, "--port", ports[i], "--cluster-port", freePort(t), "--cluster-enabled", "yes", "--save", "")
-			nodes[i] = realredis.Dial(t, "127.0.0.1:"+ports[i])
+			nodes[i] = resptest.Dial(t, "127.0.0.1:"+ports[i])
 			nodes[i].Do("CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*16384/primaries), fmt.Sprint((i+1)*16384/primaries-1))
 			nodes[i].Do("CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
 		}

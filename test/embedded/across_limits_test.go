@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -44,10 +45,10 @@ func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sha
 	}
 	c := &sharded{DevCluster: cluster, tags: make([]string, nodes)}
 	for i, node := range cluster.Nodes() {
-		data := dialPlain(t, node.RedisClusterAddr())
+		data := resptest.Dial(t, node.RedisClusterAddr())
 		for n := 0; n < 1000; n++ {
 			tag := fmt.Sprintf("{%d}", n)
-			if reply, _ := data.ask("GET " + tag); reply == "$-1" {
+			if resptest.Match(data.Do("GET", tag), nil) {
 				c.tags[i] = tag
 				if int(ring.Slot([]byte(tag))) < ring.Slots/partitions {
 					c.coordinator = i

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -28,7 +29,7 @@ type spread struct {
 	cluster *vegadb.DevCluster
 	addr    string
 	// c is at the port. other is at the first node.
-	c, other *pushClient
+	c, other *resptest.Client
 	keys     *strings.Replacer
 }
 
@@ -47,24 +48,24 @@ func keyInPartition(prefix string, partition int) string {
 // with replaces $a to $d with keys of four partitions, and $A with a key of another slot beside $a.
 func (s *spread) with(line string) string { return s.keys.Replace(line) }
 
-func (s *spread) expect(c *pushClient, steps ...string) {
+func (s *spread) expect(c *resptest.Client, steps ...string) {
 	s.Helper()
 	for step := range slices.Chunk(steps, 2) {
-		c.expect(s.with(step[0]), s.with(step[1]))
+		c.WantWords(s.with(step[1]), s.with(step[0]))
 	}
 }
 
 // awaitWaiters waits until blocking commands wait for n of the test's keys, at the leaders.
 func (s *spread) awaitWaiters(n int) {
 	s.Helper()
-	var nodes []*pushClient
+	var nodes []*resptest.Client
 	for _, addr := range s.cluster.RedisClusterAddrs() {
 		nodes = append(nodes, dialRESP3(s.T, addr))
 	}
 	soon(s.T, strconv.Itoa(n), func() string {
 		total := 0
 		for _, node := range nodes {
-			_, rest, _ := strings.Cut(node.ask("INFO clients"), "total_blocking_keys:")
+			_, rest, _ := strings.Cut(node.Words("INFO clients"), "total_blocking_keys:")
 			count, _ := strconv.Atoi(strings.Fields(rest)[0])
 			total += count
 		}
@@ -92,7 +93,7 @@ func TestPartitions_DoNotShowAtTheClientPort(t *testing.T) {
 			router := inprocess.StartRouter(t, cluster.Addrs()).Addr()
 			ports := map[string]string{"last node": cluster.Nodes()[nodes-1].Addr()}
 			for i, node := range cluster.Nodes() {
-				leadsA := dialRESP3(t, node.RedisClusterAddr()).ask("EXISTS "+keyInPartition("a", 1)) == "0"
+				leadsA := dialRESP3(t, node.RedisClusterAddr()).Words("EXISTS "+keyInPartition("a", 1)) == "0"
 				if leadsA || suite.Long {
 					ports[fmt.Sprint("node ", i)] = node.Addr()
 				}
@@ -196,9 +197,9 @@ func testScriptOrderAcross(s *spread) {
 		}
 		lines = append(lines, s.with(fmt.Sprintf(push, first, "$*", i)))
 	}
-	s.c.conn.Send(strings.Join(lines, "\r\n"))
+	s.c.SendAll(lines...)
 	for i := range lines {
-		if got := wordsOf(s.c.conn.Receive()); got != strconv.Itoa(i+1) {
+		if got := resptest.Words(s.c.Receive()); got != strconv.Itoa(i+1) {
 			s.Fatalf("script %d: %s", i, got)
 		}
 	}
@@ -223,17 +224,17 @@ func testBlockingAcross(s *spread) {
 		{"XREAD BLOCK 0 STREAMS $a $b $ $", 2, "XADD $b 1-1 f v", "1-1", "$b 1-1 f v"},
 	} {
 		s.awaitWaiters(0)
-		s.c.conn.Send(s.with(test.waits))
+		s.c.Send(s.with(test.waits))
 		s.awaitWaiters(test.keys)
 		s.expect(s.other, test.then, test.thenReply)
-		s.c.next(s.with(test.want))
+		s.c.WantMessages(s.with(test.want))
 	}
 	s.expect(s.other, "XGROUP CREATE $a g $ MKSTREAM", "OK", "XGROUP CREATE $b g $", "OK")
 	s.awaitWaiters(0)
-	s.c.conn.Send(s.with("XREADGROUP GROUP g me BLOCK 0 STREAMS $a $b > >"))
+	s.c.Send(s.with("XREADGROUP GROUP g me BLOCK 0 STREAMS $a $b > >"))
 	s.awaitWaiters(2)
 	s.expect(s.other, "XADD $b 2-1 f v", "2-1")
-	s.c.next(s.with("$b 2-1 f v"))
+	s.c.WantMessages(s.with("$b 2-1 f v"))
 }
 
 func testNoElementLostAcross(s *spread) {
@@ -245,7 +246,7 @@ func testNoElementLostAcross(s *spread) {
 		work.Go(func() {
 			for len(popped[i]) < each {
 				// Timeouts meet the arrival of elements.
-				if reply := worker.ask(s.with("BLPOP $a $b $c 0.005")); reply != "nil" {
+				if reply := worker.Words(s.with("BLPOP $a $b $c 0.005")); reply != "nil" {
 					popped[i] = append(popped[i], reply)
 				}
 			}
@@ -254,7 +255,7 @@ func testNoElementLostAcross(s *spread) {
 	var want []string
 	for i := range workers * each {
 		want = append(want, s.with(fmt.Sprintf("$%c %d", 'a'+i%3, i)))
-		s.other.ask("RPUSH " + want[i])
+		s.other.Words("RPUSH " + want[i])
 	}
 	work.Wait()
 	slices.Sort(want)
@@ -267,9 +268,9 @@ func testTrackingAcross(s *spread) {
 	s.expect(s.c, "CLIENT TRACKING ON", "OK", "MGET $a $b $c", "nil nil nil")
 	s.expect(s.other, "MSET $d 1 $b 1", "OK")
 	suite.EventuallySucceeds(s.T, func() error {
-		s.c.ask("PING")
-		if !slices.Contains(s.c.pushes, s.with("invalidate $b")) && !slices.Contains(s.c.pushes, "invalidate nil") {
-			return fmt.Errorf("pushes: %q", s.c.pushes)
+		s.c.Words("PING")
+		if !slices.Contains(s.c.Pushes, s.with("invalidate $b")) && !slices.Contains(s.c.Pushes, "invalidate nil") {
+			return fmt.Errorf("pushes: %q", s.c.Pushes)
 		}
 		return nil
 	})
@@ -281,11 +282,11 @@ func testAtomicReadsAcross(s *spread) {
 	defer work.Wait()
 	work.Go(func() {
 		for i := 1; i <= writes; i++ {
-			s.other.ask(s.with(fmt.Sprintf("MSET $a %d $b %[1]d $d %[1]d", i)))
+			s.other.Words(s.with(fmt.Sprintf("MSET $a %d $b %[1]d $d %[1]d", i)))
 		}
 	})
 	for last := ""; last != strconv.Itoa(writes); {
-		values := strings.Fields(s.c.ask(s.with("MGET $a $b $d")))
+		values := strings.Fields(s.c.Words(s.with("MGET $a $b $d")))
 		if last = values[0]; len(values) != 3 || len(slices.Compact(slices.Clone(values))) != 1 {
 			s.Fatalf("MGET: %q", values)
 		}
@@ -356,8 +357,8 @@ func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 		// a is in the upper half of the slots, and b in the lower.
 		atFirst := dialRESP3(t, cluster.Addrs()[0])
 		atSecond := dialRESP3(t, cluster.Addrs()[1])
-		atFirst.conn.Send("BLPOP {b}1 {a}1 0")
-		atSecond.conn.Send("BLPOP {a}2 {b}2 0")
+		atFirst.Send("BLPOP {b}1 {a}1 0")
+		atSecond.Send("BLPOP {a}2 {b}2 0")
 		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, cluster.Nodes(), 4) })
 
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
@@ -365,10 +366,10 @@ func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 			t.Fatalf("split: %s %v", reply, err)
 		}
 		awaitPartitions(t, admin, 2)
-		other.expect("RPUSH {a}1 x", "1")
-		atFirst.next("{a}1 x")
-		other.expect("RPUSH {b}2 y", "1")
-		atSecond.next("{b}2 y")
+		other.WantWords("1", "RPUSH {a}1 x")
+		atFirst.WantMessages("{a}1 x")
+		other.WantWords("1", "RPUSH {b}2 y")
+		atSecond.WantMessages("{b}2 y")
 	})
 }
 
@@ -377,9 +378,9 @@ func TestMulti_QueuedWriteGetsOOMAtTheClientPortOfAFullNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := dialRESP3(t, vegadbtest.StartCluster(t, 2).Nodes()[1].Addr(), "SET k v", "CONFIG SET maxmemory 1")
 		soon(t, "OOM", func() string {
-			c.expect("MULTI", "OK")
-			code, _, _ := strings.Cut(c.ask("SET k w"), " ")
-			c.expect("DISCARD", "OK")
+			c.WantWords("OK", "MULTI")
+			code, _, _ := strings.Cut(c.Words("SET k w"), " ")
+			c.WantWords("OK", "DISCARD")
 			return code
 		})
 	})
@@ -391,14 +392,14 @@ func TestEval_GoesOnInAnotherPartitionAfterItHasCaughtOOM(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
 		c := dialRESP3(t, cluster.Nodes()[0].Addr())
 		for p := range spreadPartitions {
-			c.expect("SET "+keyInPartition("old", p)+" 1", "OK")
+			c.WantWords("OK", "SET "+keyInPartition("old", p)+" 1")
 		}
 		for _, node := range cluster.Nodes() {
 			dialRESP3(t, node.RedisClusterAddr(), "CONFIG SET maxmemory 1")
 		}
 		for p := range spreadPartitions {
-			c.expect(fmt.Sprintf(`EVAL "return {redis.pcall('SET', '%s', 1).err:sub(1, 3), redis.call('DEL', '%s')}" 0`,
-				keyInPartition("new", (p+1)%spreadPartitions), keyInPartition("old", p)), "OOM 1")
+			c.WantWords("OOM 1", fmt.Sprintf(`EVAL "return {redis.pcall('SET', '%s', 1).err:sub(1, 3), redis.call('DEL', '%s')}" 0`,
+				keyInPartition("new", (p+1)%spreadPartitions), keyInPartition("old", p)))
 		}
 	})
 }

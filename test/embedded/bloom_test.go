@@ -5,22 +5,24 @@ package embedded
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// wantReplies sends each request, and compares the first line of its reply and the elements.
-func wantReplies(t *testing.T, c *plainClient, steps [][2]string) {
-	t.Helper()
+// exchange is a command and the reply that it must get.
+type exchange struct {
+	command string
+	want    any
+}
+
+func wantReplies(c *resptest.Client, steps []exchange) {
+	c.T.Helper()
 	for _, step := range steps {
-		reply, elements := c.ask(step[0])
-		if got := strings.Join(append([]string{reply}, elements...), " "); got != step[1] {
-			t.Errorf("%s: %s, want %s", step[0], got, step[1])
-		}
+		c.Want(step.want, step.command)
 	}
 }
 
@@ -28,22 +30,22 @@ func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		writes := [][2]string{
-			{"BF.INSERT k CAPACITY 2 ERROR 0.0001 ITEMS a b c", "*3 :1 :1 :1"},
-			{`EVAL "return redis.call('BF.ADD', KEYS[1], 'scripted')" 1 k`, ":1"},
+		writes := []exchange{
+			{"BF.INSERT k CAPACITY 2 ERROR 0.0001 ITEMS a b c", []any{1, 1, 1}},
+			{`EVAL "return redis.call('BF.ADD', KEYS[1], 'scripted')" 1 k`, 1},
 		}
-		var reads [][2]string
+		var reads []exchange
 		for i := range 4 { // some of these keys are in other partitions than k
 			writes = append(writes,
-				[2]string{fmt.Sprint("COPY k copy", i), ":1"},
-				[2]string{fmt.Sprintf("RENAME copy%d moved%d", i, i), "+OK"})
+				exchange{fmt.Sprint("COPY k copy", i), 1},
+				exchange{fmt.Sprintf("RENAME copy%d moved%d", i, i), "+OK"})
 			reads = append(reads,
-				[2]string{fmt.Sprintf("BF.MEXISTS moved%d a c scripted other", i), "*4 :1 :1 :1 :0"})
+				exchange{fmt.Sprintf("BF.MEXISTS moved%d a c scripted other", i), []any{1, 1, 1, 0}})
 		}
-		save := [][2]string{{"SAVE", "+OK"}}
-		for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
+		save := []exchange{{"SAVE", "+OK"}}
+		for _, steps := range [][]exchange{writes, append(reads, save...), reads} {
 			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, dir, 8 })
-			wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{
+			wantReplies(resptest.Dial(t, node.Addr()), append(steps, exchange{
 				"BF.RESERVE large 0.01 1000000", "-ERR the filter would be larger than max-value-bytes",
 			}))
 			if err := node.Close(context.Background()); err != nil {
@@ -58,11 +60,11 @@ func TestBloom_WorksAtEveryClientPortOfACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 3).Nodes()
 		for i, node := range nodes {
-			wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
-				{fmt.Sprint("BF.ADD k item", i), ":1"},
-				{fmt.Sprintf(`EVAL "return redis.call('BF.ADD', KEYS[1], ARGV[1])" 1 k other%d`, i), ":1"},
-				{"BF.MEXISTS k item0 other0 none", "*3 :1 :1 :0"},
-				{"BF.CARD k", fmt.Sprint(":", 2*i+2)},
+			wantReplies(resptest.Dial(t, node.Addr()), []exchange{
+				{fmt.Sprint("BF.ADD k item", i), 1},
+				{fmt.Sprintf(`EVAL "return redis.call('BF.ADD', KEYS[1], ARGV[1])" 1 k other%d`, i), 1},
+				{"BF.MEXISTS k item0 other0 none", []any{1, 1, 0}},
+				{"BF.CARD k", 2*i + 2},
 			})
 		}
 	})

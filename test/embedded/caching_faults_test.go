@@ -16,20 +16,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // cache is a client that reads a key again only after its invalidation.
 type cache struct {
-	*pushClient
+	*resptest.Client
 	values map[string]string
 	hits   int
 }
 
 func (c *cache) get(key string) string {
-	c.ask("PING") // collects the messages that have arrived
-	for _, push := range c.pushes {
+	c.Words("PING") // collects the messages that have arrived
+	for _, push := range c.Pushes {
 		for _, invalid := range strings.Fields(push)[1:] {
 			if invalid == "nil" {
 				clear(c.values)
@@ -37,15 +38,15 @@ func (c *cache) get(key string) string {
 			delete(c.values, invalid)
 		}
 	}
-	c.pushes = nil
+	c.Pushes = nil
 	if value, ok := c.values[key]; ok {
 		c.hits++
 		return value
 	}
-	value := c.ask("GET " + key)
+	value := c.Words("GET " + key)
 	if strings.HasPrefix(value, "round") { // not an error
 		c.values[key] = value
-		c.pushes = withoutKey(c.pushes, key)
+		c.Pushes = withoutKey(c.Pushes, key)
 	}
 	return value
 }
@@ -111,7 +112,7 @@ func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
 		for _, addr := range []string{cluster.Nodes()[0].Addr(), inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
 			for _, mode := range []string{"", " BCAST"} {
 				c := dialRESP3(t, addr, "VEGA CONSISTENCY local", "CLIENT TRACKING ON"+mode)
-				caches = append(caches, &cache{pushClient: c, values: map[string]string{}})
+				caches = append(caches, &cache{Client: c, values: map[string]string{}})
 			}
 		}
 		admin := func(request string) {

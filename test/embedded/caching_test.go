@@ -12,147 +12,147 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // cachingCase is a test with a client that tracks keys, and one that writes through another port.
 // Keys with the same {tag} are in one partition, so their invalidations arrive in order. A last
 // invalidation therefore proves that no other is on its way.
-type cachingCase func(t *testing.T, addr string, writer *pushClient)
+type cachingCase func(t *testing.T, addr string, writer *resptest.Client)
 
 var cachingCases = map[string]cachingCase{
-	"a value stays cached until it changes": func(t *testing.T, addr string, writer *pushClient) {
+	"a value stays cached until it changes": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
-		c.expect("MGET {a}kept {a}changed {a}last", "nil nil nil")
-		writer.expect("MSET {a}unread 1 {a}changed 1", "OK")
-		writer.expect("SET {a}changed 2", "OK") // it was not read again
-		writer.expect("SET {a}last 1", "OK")
-		c.next("invalidate {a}changed", "invalidate {a}last")
+		c.WantWords("nil nil nil", "MGET {a}kept {a}changed {a}last")
+		writer.WantWords("OK", "MSET {a}unread 1 {a}changed 1")
+		writer.WantWords("OK", "SET {a}changed 2") // it was not read again
+		writer.WantWords("OK", "SET {a}last 1")
+		c.WantMessages("invalidate {a}changed", "invalidate {a}last")
 	},
-	"keys of all partitions": func(t *testing.T, addr string, writer *pushClient) {
+	"keys of all partitions": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		for i := range 16 {
 			key := fmt.Sprint("spread", i)
-			c.expect("HGET "+key+" f", "nil")
-			writer.expect("HSET "+key+" f 1", "1")
-			c.next("invalidate " + key)
+			c.WantWords("nil", "HGET "+key+" f")
+			writer.WantWords("1", "HSET "+key+" f 1")
+			c.WantMessages("invalidate " + key)
 		}
 	},
-	"the reply to an own write comes first": func(t *testing.T, addr string, _ *pushClient) {
+	"the reply to an own write comes first": func(t *testing.T, addr string, _ *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
-		c.expect("GET own", "nil")
-		c.expect("SET own 1", "OK")
-		if len(c.pushes) > 0 {
-			t.Errorf("%q before the reply", c.pushes)
+		c.WantWords("nil", "GET own")
+		c.WantWords("OK", "SET own 1")
+		if len(c.Pushes) > 0 {
+			t.Errorf("%q before the reply", c.Pushes)
 		}
-		c.next("invalidate own")
+		c.WantMessages("invalidate own")
 	},
-	"a transaction, as rueidis sends it": func(t *testing.T, addr string, writer *pushClient) {
+	"a transaction, as rueidis sends it": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES", "MULTI")
-		c.expect("PTTL {t}k", "QUEUED")
-		c.expect("GET {t}k", "QUEUED")
-		c.expect("EXEC", "-2 nil")
-		writer.expect("SET {t}k 1", "OK")
-		c.next("invalidate {t}k")
+		c.WantWords("QUEUED", "PTTL {t}k")
+		c.WantWords("QUEUED", "GET {t}k")
+		c.WantWords("-2 nil", "EXEC")
+		writer.WantWords("OK", "SET {t}k 1")
+		c.WantMessages("invalidate {t}k")
 	},
-	"OPTIN": func(t *testing.T, addr string, writer *pushClient) {
+	"OPTIN": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES")
-		c.expect("GET {in}yes", "nil")
-		c.expect("GET {in}no", "nil")
-		writer.expect("MSET {in}no 1 {in}yes 1", "OK")
-		c.next("invalidate {in}yes")
+		c.WantWords("nil", "GET {in}yes")
+		c.WantWords("nil", "GET {in}no")
+		writer.WantWords("OK", "MSET {in}no 1 {in}yes 1")
+		c.WantMessages("invalidate {in}yes")
 	},
-	"OPTOUT": func(t *testing.T, addr string, writer *pushClient) {
+	"OPTOUT": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTOUT", "CLIENT CACHING NO")
-		c.expect("GET {out}no", "nil")
-		c.expect("GET {out}yes", "nil")
-		writer.expect("MSET {out}no 1 {out}yes 1", "OK")
-		c.next("invalidate {out}yes")
+		c.WantWords("nil", "GET {out}no")
+		c.WantWords("nil", "GET {out}yes")
+		writer.WantWords("OK", "MSET {out}no 1 {out}yes 1")
+		c.WantMessages("invalidate {out}yes")
 	},
-	"BCAST with prefixes": func(t *testing.T, addr string, writer *pushClient) {
+	"BCAST with prefixes": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST PREFIX {b}user: PREFIX {b}cart:")
-		writer.expect("MSET {b}other 1 {b}user:1 1", "OK")
-		c.next("invalidate {b}user:1")
-		writer.expect("SET {b}cart:1 1", "OK")
-		c.next("invalidate {b}cart:1")
+		writer.WantWords("OK", "MSET {b}other 1 {b}user:1 1")
+		c.WantMessages("invalidate {b}user:1")
+		writer.WantWords("OK", "SET {b}cart:1 1")
+		c.WantMessages("invalidate {b}cart:1")
 	},
-	"NOLOOP": func(t *testing.T, addr string, writer *pushClient) {
+	"NOLOOP": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON NOLOOP")
-		c.expect("MGET {n}own {n}other", "nil nil")
-		c.expect("SET {n}own 1", "OK")
-		c.expect("GET {n}own", "1")
-		writer.expect("SET {n}other 1", "OK")
-		c.next("invalidate {n}other")
-		writer.expect("SET {n}own 2", "OK")
-		c.next("invalidate {n}own")
+		c.WantWords("nil nil", "MGET {n}own {n}other")
+		c.WantWords("OK", "SET {n}own 1")
+		c.WantWords("1", "GET {n}own")
+		writer.WantWords("OK", "SET {n}other 1")
+		c.WantMessages("invalidate {n}other")
+		writer.WantWords("OK", "SET {n}own 2")
+		c.WantMessages("invalidate {n}own")
 	},
-	"BCAST with NOLOOP": func(t *testing.T, addr string, writer *pushClient) {
+	"BCAST with NOLOOP": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST NOLOOP PREFIX {bn}", "SET {bn}k 1")
-		writer.expect("SET {bn}last 1", "OK")
-		c.next("invalidate {bn}last")
+		writer.WantWords("OK", "SET {bn}last 1")
+		c.WantMessages("invalidate {bn}last")
 	},
-	"REDIRECT to a RESP2 client, which then leaves": func(t *testing.T, addr string, writer *pushClient) {
-		listener := &pushClient{t: t, conn: realredis.Dial(t, addr)}
-		id := listener.ask("CLIENT ID")
-		listener.expect("SUBSCRIBE __redis__:invalidate", "subscribe __redis__:invalidate 1")
+	"REDIRECT to a RESP2 client, which then leaves": func(t *testing.T, addr string, writer *resptest.Client) {
+		listener := resptest.Dial(t, addr)
+		id := listener.Words("CLIENT ID")
+		listener.WantWords("subscribe __redis__:invalidate 1", "SUBSCRIBE __redis__:invalidate")
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON REDIRECT "+id)
-		c.expect("MGET {r}1 {r}2", "nil nil")
-		writer.expect("SET {r}1 1", "OK")
-		listener.next("message __redis__:invalidate {r}1")
+		c.WantWords("nil nil", "MGET {r}1 {r}2")
+		writer.WantWords("OK", "SET {r}1 1")
+		listener.WantMessages("message __redis__:invalidate {r}1")
 
-		listener.conn.Close()
+		listener.Close()
 		soon(t, "flags on broken_redirect redirect "+id+" prefixes", func() string {
-			return c.ask("CLIENT TRACKINGINFO")
+			return c.Words("CLIENT TRACKINGINFO")
 		})
-		writer.expect("SET {r}2 1", "OK")
-		c.next("tracking-redir-broken " + id)
+		writer.WantWords("OK", "SET {r}2 1")
+		c.WantMessages("tracking-redir-broken " + id)
 	},
-	"new options keep the keys": func(t *testing.T, addr string, writer *pushClient) {
+	"new options keep the keys": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
-		c.expect("GET before", "nil")
-		c.expect("CLIENT TRACKING ON NOLOOP", "OK")
-		writer.expect("SET before 1", "OK")
-		c.next("invalidate before")
+		c.WantWords("nil", "GET before")
+		c.WantWords("OK", "CLIENT TRACKING ON NOLOOP")
+		writer.WantWords("OK", "SET before 1")
+		c.WantMessages("invalidate before")
 	},
-	"while the client waits in BLPOP": func(t *testing.T, addr string, writer *pushClient) {
+	"while the client waits in BLPOP": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
-		c.expect("GET beside", "nil")
-		c.conn.Send("BLPOP never 0")
-		writer.expect("SET beside 1", "OK")
-		c.next("invalidate beside")
+		c.WantWords("nil", "GET beside")
+		c.Send("BLPOP never 0")
+		writer.WantWords("OK", "SET beside 1")
+		c.WantMessages("invalidate beside")
 	},
-	"a script tracks the keys that it reads": func(t *testing.T, addr string, writer *pushClient) {
+	"a script tracks the keys that it reads": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
-		c.expect(`EVAL "return redis.call('GET', '{s}' .. 'built')" 1 {s}declared`, "nil")
-		c.expect(`EVAL_RO "return redis.call('GET', '{s}keyless')" 0`, "nil")
-		c.expect("MULTI", "OK")
-		c.expect(`EVAL "return redis.call('GET', '{s}queued')" 0`, "QUEUED")
-		c.expect("EXEC", "nil")
-		writer.expect("SET {s}declared 1", "OK")
+		c.WantWords("nil", `EVAL "return redis.call('GET', '{s}' .. 'built')" 1 {s}declared`)
+		c.WantWords("nil", `EVAL_RO "return redis.call('GET', '{s}keyless')" 0`)
+		c.WantWords("OK", "MULTI")
+		c.WantWords("QUEUED", `EVAL "return redis.call('GET', '{s}queued')" 0`)
+		c.WantWords("nil", "EXEC")
+		writer.WantWords("OK", "SET {s}declared 1")
 		for _, key := range []string{"{s}built", "{s}keyless", "{s}queued"} {
-			writer.expect("SET "+key+" 1", "OK")
-			c.next("invalidate " + key)
+			writer.WantWords("OK", "SET "+key+" 1")
+			c.WantMessages("invalidate " + key)
 		}
 	},
-	"NOLOOP with scripts, transactions and pipelines": func(t *testing.T, addr string, writer *pushClient) {
+	"NOLOOP with scripts, transactions and pipelines": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST NOLOOP PREFIX {ns}")
-		c.expect(`EVAL "return redis.call('SET', KEYS[1], 1)" 1 {ns}declared`, "OK")
-		c.expect(`EVAL "return redis.call('SET', '{ns}undeclared', 1)" 0`, "OK")
-		c.expect("MULTI", "OK")
-		c.expect("INCR {ns}queued", "QUEUED")
-		c.expect("EXEC", "1")
-		c.expect("MSET {ns}1 1 elsewhere 1 {ns}2 1", "OK")
-		c.conn.Send("INCR {ns}n\r\nINCR {ns}n\r\nINCR {ns}n")
-		c.next("1", "2", "3")
-		writer.expect("SET {ns}last 1", "OK")
-		c.next("invalidate {ns}last")
+		c.WantWords("OK", `EVAL "return redis.call('SET', KEYS[1], 1)" 1 {ns}declared`)
+		c.WantWords("OK", `EVAL "return redis.call('SET', '{ns}undeclared', 1)" 0`)
+		c.WantWords("OK", "MULTI")
+		c.WantWords("QUEUED", "INCR {ns}queued")
+		c.WantWords("1", "EXEC")
+		c.WantWords("OK", "MSET {ns}1 1 elsewhere 1 {ns}2 1")
+		c.SendAll("INCR {ns}n", "INCR {ns}n", "INCR {ns}n")
+		c.WantMessages("1", "2", "3")
+		writer.WantWords("OK", "SET {ns}last 1")
+		c.WantMessages("invalidate {ns}last")
 	},
-	"expiry": func(t *testing.T, addr string, writer *pushClient) {
+	"expiry": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
-		writer.expect("PSETEX brief 100 1", "OK")
-		for c.ask("GET brief") != "nil" {
-			c.until("invalidate brief")
+		writer.WantWords("OK", "PSETEX brief 100 1")
+		for c.Words("GET brief") != "nil" {
+			c.Until("invalidate brief")
 		}
 	},
 }
@@ -173,15 +173,13 @@ func TestClientTracking_WorksInAllModesAtEveryPort(t *testing.T) {
 				writer := dialRESP3(t, port.writer, "FLUSHALL")
 				for name, test := range cachingCases {
 					bubble.Step(t, name, func(t *testing.T) {
-						writer.t = t
 						test(t, port.addr, writer)
 					})
 				}
 				// This is the last case, because each partition may send a message of its own.
-				writer.t = t
 				c := dialRESP3(t, port.addr, "CLIENT TRACKING ON")
-				writer.expect("FLUSHALL", "OK")
-				c.until("invalidate nil")
+				writer.WantWords("OK", "FLUSHALL")
+				c.Until("invalidate nil")
 			})
 		}
 	})
@@ -191,9 +189,9 @@ func TestSwapDB_InvalidatesAllKeys(t *testing.T) {
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Partitions = 4 })
 	for _, addr := range []string{node.Addr(), inprocess.StartRouter(t, []string{node.Addr()}).Addr()} {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
-		c.expect("GET k", "nil")
+		c.WantWords("nil", "GET k")
 		dialRESP3(t, node.Addr(), "SWAPDB 0 1")
-		if before := c.until("invalidate nil"); slices.Contains(before, "invalidate k") {
+		if before := c.Until("invalidate nil"); slices.Contains(before, "invalidate k") {
 			t.Errorf("%q, although k itself has not changed", before)
 		}
 	}
@@ -220,35 +218,35 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 				for _, write := range ownWrites {
 					round++
 					named := strings.NewReplacer("@", fmt.Sprint("own", round)).Replace
-					writer.ask(named("RPUSH @k a"))
-					writer.ask(named("RPUSH @source b"))
+					writer.Words(named("RPUSH @k a"))
+					writer.Words(named("RPUSH @source b"))
 					time.Sleep(50 * time.Millisecond) // of the simulated clock: these changes have reached all nodes
 					c := dialRESP3(t, addr, named("CLIENT TRACKING ON "+mode))
 					if mode == "OPTIN" {
-						c.ask("CLIENT CACHING YES")
+						c.Words("CLIENT CACHING YES")
 					}
-					c.ask(named("EXISTS @k"))
-					c.conn.Send(named(write + "\r\nGET @other\r\nGET @last\r\nECHO end"))
-					got := c.until("end")
+					c.Words(named("EXISTS @k"))
+					c.Send(named(write + "\r\nGET @other\r\nGET @last\r\nECHO end"))
+					got := c.Until("end")
 					own := named("invalidate @k")
 					if at := slices.Index(got, own); want > 0 && (at < 1 || at != len(got)-3) {
 						t.Errorf("%s, mode %q: %q", write, mode, got)
 					}
-					c.ask(named("EXISTS @k"))
+					c.Words(named("EXISTS @k"))
 					time.Sleep(50 * time.Millisecond) // the change itself has arrived, too
-					c.ask("PING")
-					got = append(got, c.pushes...)
+					c.Words("PING")
+					got = append(got, c.Pushes...)
 					if n := strings.Count(strings.Join(got, "\n"), "invalidate"); n != want {
 						t.Errorf("%s, mode %q: %d invalidations in %q", write, mode, n, got)
 					}
-					c.conn.Close()
+					c.Close()
 				}
 			}
 			for _, flush := range []string{"FLUSHALL", "FLUSHDB", `EVAL "redis.call('FLUSHALL')" 0`} {
 				c := dialRESP3(t, addr, "SET flushed 1", "CLIENT TRACKING ON")
-				c.ask("GET flushed")
-				c.conn.Send(flush + "\r\nECHO end")
-				if got := c.until("end"); !strings.Contains(strings.Join(got, " "), "invalidate") {
+				c.Words("GET flushed")
+				c.SendAll(flush, "ECHO end")
+				if got := c.Until("end"); !strings.Contains(strings.Join(got, " "), "invalidate") {
 					t.Errorf("after %s, the client got %q, want an invalidation", flush, got)
 				}
 			}
@@ -261,10 +259,10 @@ func TestClientTracking_OwnWriteWithoutEffectInvalidatesNothing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := dialRESP3(t, startUnreplicated(t).Nodes()[0].Addr(), "SET taken 1", "CLIENT TRACKING ON BCAST")
 		for _, write := range []string{"SETNX taken 2", "DEL absent", "LPOP absent", "BLPOP a b c d 0.1", "PING"} {
-			c.ask(write)
+			c.Words(write)
 		}
-		if len(c.pushes) > 0 {
-			t.Errorf("the client got the pushes %q, want none", c.pushes)
+		if len(c.Pushes) > 0 {
+			t.Errorf("the client got the pushes %q, want none", c.Pushes)
 		}
 	})
 }

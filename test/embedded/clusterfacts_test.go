@@ -3,7 +3,6 @@
 package embedded
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // What clients have asked of a cluster is what its nodes' figures say, in every place that
@@ -107,26 +107,7 @@ func figures(c *vegadb.DevCluster, each uint64) string {
 // redisInfo asks a node for INFO, as Redis's tools do.
 func redisInfo(t *testing.T, addr string) string {
 	t.Helper()
-	conn, err := bubble.Dial(t, addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := conn.Write([]byte("INFO replication cluster\r\n")); err != nil {
-		t.Fatal(err)
-	}
-	r := bufio.NewReader(conn)
-	var size int
-	if _, err := fmt.Fscanf(r, "$%d\r\n", &size); err != nil {
-		t.Fatal(err)
-	}
-	text := make([]byte, size)
-	for n := 0; n < size; {
-		more, err := r.Read(text[n:])
-		if err != nil {
-			t.Fatal(err)
-		}
-		n += more
-	}
-	return string(text)
+	c := resptest.Dial(t, addr)
+	defer c.Close()
+	return c.Words("INFO replication cluster")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -24,14 +25,14 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 		expectEverywhere := func(policy string) {
 			t.Helper()
 			for _, addr := range cluster.RedisClusterAddrs() {
-				dialRESP3(t, addr).expect(get, "maxmemory-policy "+policy)
+				dialRESP3(t, addr).WantWords("maxmemory-policy "+policy, get)
 			}
-			router.expect(get, "maxmemory-policy "+policy)
+			router.WantWords("maxmemory-policy "+policy, get)
 		}
 		// On a slow machine, a node may count as down for a moment.
-		soon(t, "OK", func() string { return proxy.ask("CONFIG SET maxmemory-policy allkeys-lru") })
+		soon(t, "OK", func() string { return proxy.Words("CONFIG SET maxmemory-policy allkeys-lru") })
 		expectEverywhere("allkeys-lru")
-		soon(t, "OK", func() string { return router.ask("CONFIG SET maxmemory-policy volatile-lru") })
+		soon(t, "OK", func() string { return router.Words("CONFIG SET maxmemory-policy volatile-lru") })
 		expectEverywhere("volatile-lru")
 
 		expectError := func(got, want string) {
@@ -40,23 +41,23 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 				t.Errorf("%s, want an error with %q", got, want)
 			}
 		}
-		expectError(proxy.ask("CONFIG SET eviction allkeys-lfu maxmemory-policy allkeys-lru"), "duplicate parameter")
-		router.expect("MULTI", "OK")
-		router.expect("CONFIG SET maxmemory plenty", "QUEUED")
-		expectError(router.ask("EXEC"), "is not a size")
+		expectError(proxy.Words("CONFIG SET eviction allkeys-lfu maxmemory-policy allkeys-lru"), "duplicate parameter")
+		router.WantWords("OK", "MULTI")
+		router.WantWords("QUEUED", "CONFIG SET maxmemory plenty")
+		expectError(router.Words("EXEC"), "is not a size")
 		expectEverywhere("volatile-lru")
 
-		dialRESP3(t, cluster.RedisClusterAddrs()[0]).expect("CONFIG SET maxmemory-policy noeviction", "OK")
-		dialRESP3(t, cluster.RedisClusterAddrs()[1]).expect(get, "maxmemory-policy volatile-lru")
+		dialRESP3(t, cluster.RedisClusterAddrs()[0]).WantWords("OK", "CONFIG SET maxmemory-policy noeviction")
+		dialRESP3(t, cluster.RedisClusterAddrs()[1]).WantWords("maxmemory-policy volatile-lru", get)
 
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
 		soon(t, "ERR only 2 of 3 servers have confirmed the command", func() string {
-			text, _, _ := strings.Cut(proxy.ask("CONFIG SET maxmemory-policy allkeys-lfu"), ":")
+			text, _, _ := strings.Cut(proxy.Words("CONFIG SET maxmemory-policy allkeys-lfu"), ":")
 			return text
 		})
-		proxy.expect("CONFIG SET hz 20", "OK")
+		proxy.WantWords("OK", "CONFIG SET hz 20")
 	})
 }
 
@@ -69,11 +70,11 @@ func TestConfigSet_AtTwoNodesAtOnceLeavesOneValue(t *testing.T) {
 		const get = "CONFIG GET slowlog-max-len"
 		confirmed := 0
 		soon(t, "40", func() string {
-			a.conn.Send("CONFIG SET slowlog-max-len 1")
-			second := b.ask("CONFIG SET slowlog-max-len 2")
-			if first := wordsOf(a.conn.Receive()); first == "OK" && second == "OK" {
+			a.Send("CONFIG SET slowlog-max-len 1")
+			second := b.Words("CONFIG SET slowlog-max-len 2")
+			if first := resptest.Words(a.Receive()); first == "OK" && second == "OK" {
 				confirmed++
-				b.expect(get, a.ask(get))
+				b.WantWords(a.Words(get), get)
 			}
 			return strconv.Itoa(confirmed)
 		})
@@ -93,7 +94,7 @@ func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
 		}
 		proxy := dialRESP3(t, nodes[0].Addr())
 		soon(t, "new", func() string {
-			proxy.ask("CONFIG SET requirepass new")
+			proxy.Words("CONFIG SET requirepass new")
 			return nodes[1].Settings().RequirePass
 		})
 	})
@@ -103,9 +104,9 @@ func TestConfigGet_GetsNoPermIfTheUserOfTheRouterLacksTheRight(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
 	router := dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr())
-	dialRESP3(t, addr).expect("ACL SETUSER default -config|get -flushall", "OK")
+	dialRESP3(t, addr).WantWords("OK", "ACL SETUSER default -config|get -flushall")
 	for _, command := range []string{"CONFIG GET maxmemory-policy", "FLUSHALL"} {
-		if got := router.ask(command); !strings.HasPrefix(got, "NOPERM") {
+		if got := router.Words(command); !strings.HasPrefix(got, "NOPERM") {
 			t.Errorf("%s at the router = %s, want NOPERM", command, got)
 		}
 	}
@@ -114,11 +115,11 @@ func TestConfigGet_GetsNoPermIfTheUserOfTheRouterLacksTheRight(t *testing.T) {
 func TestInfo_CountsTheKeysOfBlockedClientsAtARouter(t *testing.T) {
 	t.Parallel()
 	addr := inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}).Addr()
-	dialRESP3(t, addr).conn.Send("BLPOP a b 0")
-	dialRESP3(t, addr).conn.Send("XREAD BLOCK 0 STREAMS b c 0 0")
+	dialRESP3(t, addr).Send("BLPOP a b 0")
+	dialRESP3(t, addr).Send("XREAD BLOCK 0 STREAMS b c 0 0")
 	c := dialRESP3(t, addr)
 	soon(t, "3 total_blocking_keys_on_nokey:2", func() string {
-		_, rest, _ := strings.Cut(c.ask("INFO clients"), "total_blocking_keys:")
+		_, rest, _ := strings.Cut(c.Words("INFO clients"), "total_blocking_keys:")
 		return strings.Join(strings.Fields(rest), " ")
 	})
 }
@@ -129,13 +130,13 @@ func TestEval_CausesBusyAtTheClientPortOfAnotherNode(t *testing.T) {
 	runner := dialRESP3(t, cluster.RedisClusterAddrs()[0], "CONFIG SET busy-reply-threshold 10")
 	other := dialRESP3(t, cluster.Nodes()[1].Addr())
 	ping := func() string {
-		code, _, _ := strings.Cut(other.ask("PING"), " ")
+		code, _, _ := strings.Cut(other.Words("PING"), " ")
 		return code
 	}
-	runner.conn.Send(`EVAL "while true do end" 0`)
+	runner.Send(`EVAL "while true do end" 0`)
 	soon(t, "BUSY", ping)
-	dialRESP3(t, cluster.RedisClusterAddrs()[1]).expect("PING", "PONG")
-	other.ask("SCRIPT KILL")
+	dialRESP3(t, cluster.RedisClusterAddrs()[1]).WantWords("PONG", "PING")
+	other.Words("SCRIPT KILL")
 	soon(t, "PONG", ping)
 }
 
@@ -147,14 +148,14 @@ func TestMulti_QueuedWriteGetsOOMAtAClientPortWithoutAReplica(t *testing.T) {
 		c := dialRESP3(t, cluster.Nodes()[1].Addr())
 		keys := []string{"a", "b"} // one of each partition
 		for _, key := range keys {
-			soon(t, "OK", func() string { return c.ask("SET " + key + " v") })
+			soon(t, "OK", func() string { return c.Words("SET " + key + " v") })
 		}
-		soon(t, "OK", func() string { return c.ask("CONFIG SET maxmemory 1") })
+		soon(t, "OK", func() string { return c.Words("CONFIG SET maxmemory 1") })
 		for _, key := range keys {
 			soon(t, "OOM", func() string {
-				c.expect("MULTI", "OK")
-				code, _, _ := strings.Cut(c.ask("SET "+key+" w"), " ")
-				c.expect("DISCARD", "OK")
+				c.WantWords("OK", "MULTI")
+				code, _, _ := strings.Cut(c.Words("SET "+key+" w"), " ")
+				c.WantWords("OK", "DISCARD")
 				return code
 			})
 		}
@@ -164,8 +165,8 @@ func TestMulti_QueuedWriteGetsOOMAtAClientPortWithoutAReplica(t *testing.T) {
 func TestOOM_HasTheTextOfRedisAtARouter(t *testing.T) {
 	t.Parallel()
 	c := dialRESP3(t, inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}).Addr())
-	c.expect("CONFIG SET maxmemory 1", "OK")
+	c.WantWords("OK", "CONFIG SET maxmemory 1")
 	for _, command := range []string{"RPUSH l a", "FUNCTION LOAD x", "SET k v"} {
-		soon(t, "OOM command not allowed when used memory > 'maxmemory'.", func() string { return c.ask(command) })
+		soon(t, "OOM command not allowed when used memory > 'maxmemory'.", func() string { return c.Words(command) })
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -84,7 +85,7 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 	}
 	roomy := func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }
 	bubble.Run(t, "one node", func(t *testing.T) {
-		addr := vegadbtest.Start(t, durable(t.TempDir(), "never"), roomy).Addr()
+		addr := vegadbtest.Start(t, durable(t.TempDir(), "never"), roomy, withSlowKeys(t)).Addr()
 		c := dialRESP3(t, addr)
 		reader := dialRESP3(t, addr)
 		testSmallChanges(t, c, "{a}", "{b}", map[string]copyRoute{
@@ -124,17 +125,17 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 	})
 }
 
-func plainRoute(c *pushClient) copyRoute {
-	return func(_ string, commands [][]string) string { return strings.Join(c.conn.Pipeline(commands), "") }
+func plainRoute(c *resptest.Client) copyRoute {
+	return func(_ string, commands [][]string) string { return strings.Join(c.Pipeline(commands), "") }
 }
 
-func transactionRoute(c *pushClient, last string) copyRoute {
+func transactionRoute(c *resptest.Client, last string) copyRoute {
 	return func(key string, commands [][]string) string {
 		return plainRoute(c)(key, slices.Concat([][]string{{"MULTI"}}, commands, [][]string{strings.Fields(last), {"EXEC"}}))
 	}
 }
 
-func scriptRoute(c *pushClient, last string) copyRoute {
+func scriptRoute(c *resptest.Client, last string) copyRoute {
 	const run = `for _, line in ipairs(ARGV) do
 		local args = {}
 		for word in string.gmatch(line, '%S+') do table.insert(args, word) end
@@ -145,12 +146,12 @@ func scriptRoute(c *pushClient, last string) copyRoute {
 		for _, command := range commands {
 			args = append(args, strings.Join(command, " "))
 		}
-		return c.conn.Do(args...)
+		return c.Do(args)
 	}
 }
 
 // testSmallChanges compares the cost of each row on each route, for values of 1 kB and of 1 MB.
-func testSmallChanges(t *testing.T, c *pushClient, tag, otherTag string, routes map[string]copyRoute) {
+func testSmallChanges(t *testing.T, c *resptest.Client, tag, otherTag string, routes map[string]copyRoute) {
 	// A large value without a replica at the coordinator costs a round trip of about 35 kB for each command.
 	const large, allowed = 1000, 750_000
 	number := 0

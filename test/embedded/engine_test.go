@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -161,8 +162,8 @@ func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
 	c := longTimeoutClient(t, addr)
 	slow := script.Concurrency() + 3
 	for i := range slow {
-		conn := dialPlain(t, addr) // closing it ends the script
-		fmt.Fprintf(conn, "EVAL \"while true do end\" 1 slow:%d\r\n", i)
+		conn := resptest.Dial(t, addr) // closing it ends the script
+		conn.Send("EVAL", "while true do end", 1, fmt.Sprint("slow:", i))
 	}
 	// Without a spare workspace, a request would wait until a slow script is ended, after five seconds.
 	for began := time.Now(); time.Since(began) < 300*time.Millisecond; {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -20,8 +21,8 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 		ports := map[string]string{"client port": nodes[0].Addr(), "router": inprocess.StartRouter(t, cluster.Addrs()).Addr()}
 		for _, n := range nodes {
 			c := dialRESP3(t, n.RedisClusterAddr())
-			c.conn.Send("SUBSCRIBE news\r\nPSUBSCRIBE n*\r\nSSUBSCRIBE news")
-			c.until("ssubscribe news 1")
+			c.SendAll("SUBSCRIBE news", "PSUBSCRIBE n*", "SSUBSCRIBE news")
+			c.Until("ssubscribe news 1")
 		}
 		for name, addr := range ports {
 			bubble.Step(t, name+": receivers", func(t *testing.T) {
@@ -33,38 +34,40 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 					`EVAL "return redis.call('PUBLISH', 'news', 'x')" 0`:  "4",
 					`EVAL "return redis.call('SPUBLISH', 'news', 'x')" 0`: "2",
 				} {
-					soon(t, want, func() string { return c.ask(line) })
+					soon(t, want, func() string { return c.Words(line) })
 				}
 				soon(t, "OK 4", func() string {
-					c.expect("MULTI", "OK")
-					c.expect("SET "+name[:5]+" 1", "QUEUED")
-					c.expect("PUBLISH news x", "QUEUED")
-					return c.ask("EXEC")
+					c.WantWords("OK", "MULTI")
+					c.WantWords("QUEUED", "SET "+name[:5]+" 1")
+					c.WantWords("QUEUED", "PUBLISH news x")
+					return c.Words("EXEC")
 				})
 			})
 			bubble.Step(t, name+": keyspace events", func(t *testing.T) {
 				c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events E$m")
 				for _, at := range append(cluster.RedisClusterAddrs(), addr) {
-					dialRESP3(t, at).expect("CONFIG GET notify-keyspace-events", "notify-keyspace-events $Em")
+					dialRESP3(t, at).WantWords("notify-keyspace-events $Em", "CONFIG GET notify-keyspace-events")
 				}
-				c.conn.Send("PSUBSCRIBE __keyevent@0__:*")
-				c.next("psubscribe __keyevent@0__:* 1")
+				c.Send("PSUBSCRIBE __keyevent@0__:*")
+				c.WantMessages("psubscribe __keyevent@0__:* 1")
 				for i := range 16 {
 					key := fmt.Sprint(name[:5], i)
-					c.expect("GET "+key, "nil")
-					c.expect("SET "+key+" 1", "OK")
-					c.next("pmessage __keyevent@0__:* __keyevent@0__:keymiss " + key)
-					c.next("pmessage __keyevent@0__:* __keyevent@0__:set " + key)
+					c.WantWords("nil", "GET "+key)
+					c.WantWords("OK", "SET "+key+" 1")
+					c.WantMessages("pmessage __keyevent@0__:* __keyevent@0__:keymiss " + key)
+					c.WantMessages("pmessage __keyevent@0__:* __keyevent@0__:set " + key)
 				}
-				if got := c.ask("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got, "ERR CONFIG SET failed") {
+				if got := c.Words("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got,
+					"ERR CONFIG SET failed") {
 					t.Errorf("an invalid value: %s", got)
 				}
-				c.expect("MULTI", "OK")
-				c.expect(`CONFIG SET notify-keyspace-events ""`, "QUEUED")
-				c.expect("EXEC", "OK")
+				c.WantWords("OK", "MULTI")
+				c.WantWords("QUEUED", `CONFIG SET notify-keyspace-events ""`)
+				c.WantWords("OK", "EXEC")
 				for _, at := range cluster.RedisClusterAddrs() {
 					other := dialRESP3(t, at)
-					soon(t, "notify-keyspace-events ", func() string { return other.ask("CONFIG GET notify-keyspace-events") })
+					soon(t, "notify-keyspace-events ",
+						func() string { return other.Words("CONFIG GET notify-keyspace-events") })
 				}
 			})
 			bubble.Step(t, name+": fields of hashes", func(t *testing.T) { testFieldEvents(t, addr, name[:5]) })
@@ -82,7 +85,7 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		// As in Redis, letters may be repeated, also more often than the cluster could store them.
-		if got := c.conn.Do("CONFIG", "SET", "notify-keyspace-events", "E"+strings.Repeat("l", 500_000)); got != "+OK\r\n" {
+		if got := c.Do("CONFIG", "SET", "notify-keyspace-events", "E"+strings.Repeat("l", 500_000)); got != "+OK\r\n" {
 			t.Fatalf("CONFIG SET with repeated letters = %.200s, want OK", got)
 		}
 		restarted, err := cluster.Restart(2)
@@ -90,15 +93,16 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		there := dialRESP3(t, restarted.Addr())
-		soon(t, "notify-keyspace-events lE", func() string { return there.ask("CONFIG GET notify-keyspace-events") })
+		soon(t, "notify-keyspace-events lE", func() string { return there.Words("CONFIG GET notify-keyspace-events") })
 	})
 }
 
 func TestConfigSet_KeyspaceEventsReachASingleNodeBehindARouter(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
-	dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr()).expect("CONFIG SET notify-keyspace-events El", "OK")
-	dialRESP3(t, addr).expect("CONFIG GET notify-keyspace-events", "notify-keyspace-events lE")
+	dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr()).WantWords("OK",
+		"CONFIG SET notify-keyspace-events El")
+	dialRESP3(t, addr).WantWords("notify-keyspace-events lE", "CONFIG GET notify-keyspace-events")
 }
 
 func TestScan_DoesNotPayForOtherDatabases(t *testing.T) {
@@ -112,36 +116,36 @@ func testScanBesideALargeDatabase(t *testing.T, addr string) {
 		for i := range 1000 {
 			fmt.Fprintf(&pairs, " %d.%d 1", batch, i)
 		}
-		c.expect("MSET"+pairs.String(), "OK")
+		c.WantWords("OK", "MSET"+pairs.String())
 	}
 	for _, db := range []string{"0", "2"} {
-		c.expect("SELECT "+db, "OK")
-		c.expect("SCAN 0", "0")
-		c.expect("RANDOMKEY", "nil")
-		c.expect("SET a 1", "OK")
-		c.expect("SCAN 0", "0 a")
-		c.expect("KEYS *", "a")
-		c.expect("RANDOMKEY", "a")
+		c.WantWords("OK", "SELECT "+db)
+		c.WantWords("0", "SCAN 0")
+		c.WantWords("nil", "RANDOMKEY")
+		c.WantWords("OK", "SET a 1")
+		c.WantWords("0 a", "SCAN 0")
+		c.WantWords("a", "KEYS *")
+		c.WantWords("a", "RANDOMKEY")
 	}
 }
 
 func TestUnsubscribe_DeliversTheMessagesThatWereCounted(t *testing.T) {
 	c := dialRESP3(t, vegadbtest.Start(t).Addr())
-	c.conn.Send("SUBSCRIBE news\r\nPUBLISH news x\r\nUNSUBSCRIBE news")
-	c.next("subscribe news 1", "1", "message news x", "unsubscribe news 0")
+	c.SendAll("SUBSCRIBE news", "PUBLISH news x", "UNSUBSCRIBE news")
+	c.WantMessages("subscribe news 1", "1", "message news x", "unsubscribe news 0")
 
-	c.conn.Send("SUBSCRIBE news\r\nMULTI\r\nPUBLISH news y\r\nUNSUBSCRIBE news\r\nEXEC")
-	c.next("subscribe news 1", "OK", "QUEUED", "QUEUED", "1 unsubscribe news 0", "message news y")
+	c.SendAll("SUBSCRIBE news", "MULTI", "PUBLISH news y", "UNSUBSCRIBE news", "EXEC")
+	c.WantMessages("subscribe news 1", "OK", "QUEUED", "QUEUED", "1 unsubscribe news 0", "message news y")
 }
 
 func TestClientKill_RemovesTheClientFromTheListAtOnce(t *testing.T) {
 	addr := vegadbtest.Start(t).Addr()
 	c := dialRESP3(t, addr)
 	for range 50 {
-		id := dialRESP3(t, addr).ask("CLIENT ID")
+		id := dialRESP3(t, addr).Words("CLIENT ID")
 		kill := []string{"CLIENT", "KILL", "ID", id}
-		got := c.conn.Pipeline([][]string{kill, {"CLIENT", "LIST", "ID", id}, kill})
-		if words := wordsOf(strings.Join(got, "")); words != "1 txt: 0" {
+		got := c.Pipeline([][]string{kill, {"CLIENT", "LIST", "ID", id}, kill})
+		if words := resptest.Words(strings.Join(got, "")); words != "1 txt: 0" {
 			t.Fatalf("KILL, LIST, KILL: %s", words)
 		}
 	}
@@ -151,17 +155,17 @@ func TestClientKill_RemovesTheClientFromTheListAtOnce(t *testing.T) {
 func testFieldEvents(t *testing.T, addr, prefix string) {
 	c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events STIVh")
 	listener := dialRESP3(t, addr)
-	listener.conn.Send("PSUBSCRIBE __subkey*")
-	listener.next("psubscribe __subkey* 1")
+	listener.Send("PSUBSCRIBE __subkey*")
+	listener.WantMessages("psubscribe __subkey* 1")
 	for i := range 8 { // on both nodes
 		key := fmt.Sprint(prefix, "h", i)
-		c.expect("HSET "+key+" a 1 bb 2", "2")
+		c.WantWords("2", "HSET "+key+" a 1 bb 2")
 		for _, message := range []string{
 			"space@0__:KEY hset|1:a,2:bb", "event@0__:hset 7:KEY|1:a,2:bb",
 			"spaceitem@0__:KEY\na hset", "spaceitem@0__:KEY\nbb hset", "spaceevent@0__:hset|KEY 1:a,2:bb",
 		} {
-			listener.next("pmessage __subkey* __subkey" + strings.ReplaceAll(message, "KEY", key))
+			listener.WantMessages("pmessage __subkey* __subkey" + strings.ReplaceAll(message, "KEY", key))
 		}
 	}
-	c.expect(`CONFIG SET notify-keyspace-events ""`, "OK")
+	c.WantWords("OK", `CONFIG SET notify-keyspace-events ""`)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // The expired data is in another partition and database than the writes, and is hidden among many live keys.
@@ -36,8 +36,8 @@ func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testin
 				config.Eviction = c.policy
 				config.MemoryLimit = 4 << 20
 			})
-			conn := realredis.Dial(t, addr)
-			other := realredis.Dial(t, addr, "SELECT 3")
+			conn := resptest.Dial(t, addr)
+			other := resptest.Dial(t, addr, "SELECT 3")
 			var fill [][]string
 			for i := range live {
 				fill = append(fill, []string{"SET", fmt.Sprint("live", i), "v", "EX", "3600"})
@@ -76,7 +76,7 @@ func TestMemoryLimit_RefusesWritesAlthoughAFewKeysExpireAllTheTime(t *testing.T)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := inprocess.OneServer(t, 1)
-		conn := realredis.Dial(t, addr)
+		conn := resptest.Dial(t, addr)
 		fillMemory(t, conn)
 		for i := range 1000 {
 			conn.Do("SET", fmt.Sprint(i), "v", "PX", fmt.Sprint(1+i))

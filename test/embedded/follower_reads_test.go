@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -29,19 +30,12 @@ func readsAtFollowers(nodes ...*vegadb.Node) (n uint64) {
 // followerOfOnly returns the index of a node that does not lead the only partition.
 func followerOfOnly(t *testing.T, cluster *vegadb.DevCluster) int {
 	for i, addr := range cluster.RedisClusterAddrs() {
-		if reply, _ := dialPlain(t, addr).ask("GET k"); strings.HasPrefix(reply, "-MOVED") {
+		if reply := resptest.Dial(t, addr).Do("GET k"); strings.HasPrefix(reply, "-MOVED") {
 			return i
 		}
 	}
 	t.Fatal("no node answers MOVED")
 	return 0
-}
-
-func (c *plainClient) expect(command, want string) {
-	c.t.Helper()
-	if reply, _ := c.ask(command); reply != want {
-		c.t.Fatalf("%s: %s, want %s", command, reply, want)
-	}
 }
 
 func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
@@ -57,9 +51,9 @@ func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
 			before := readsAtFollowers(nodes...)
 			for i := range keys {
 				written++
-				dialPlain(t, nodes[0].Addr()).expect(fmt.Sprintf("MSET key%d %d other %[2]d", i, written), "+OK")
+				resptest.Dial(t, nodes[0].Addr()).Want("+OK", fmt.Sprintf("MSET key%d %d other %[2]d", i, written))
 				for _, node := range nodes {
-					dialPlain(t, node.Addr()).expect(fmt.Sprint("GET key", i), fmt.Sprint(written))
+					resptest.Dial(t, node.Addr()).Want(fmt.Sprint(written), fmt.Sprint("GET key", i))
 				}
 			}
 			if got, want := readsAtFollowers(nodes...)-before, uint64(keys*(len(nodes)-1)); got != want {
@@ -101,21 +95,21 @@ func TestFollowerRead_KeysExpireByTheClockOfTheLeader(t *testing.T) {
 		i := followerOfOnly(t, cluster)
 		follower := cluster.Nodes()[i]
 		offset := offsets[fmt.Sprint("node", i+1)]
-		c := dialPlain(t, follower.Addr())
-		c.expect("SET k v EX 100", "+OK")
-		c.expect("HSET h f v", ":1")
-		c.ask("HEXPIRE h 100 FIELDS 1 f")
+		c := resptest.Dial(t, follower.Addr())
+		c.Want("+OK", "SET k v EX 100")
+		c.Want(1, "HSET h f v")
+		c.Words("HEXPIRE h 100 FIELDS 1 f")
 
 		offset.Store(int64(time.Hour))
-		c.expect("GET k", "v")
-		c.expect("TTL k", ":100")
-		c.expect("HGET h f", "v")
+		c.Want("v", "GET k")
+		c.Want(100, "TTL k")
+		c.Want("v", "HGET h f")
 
 		offset.Store(0)
-		c.expect("SET k v PX 20", "+OK")
+		c.Want("+OK", "SET k v PX 20")
 		offset.Store(int64(-time.Hour))
 		time.Sleep(20 * time.Millisecond)
-		c.expect("GET k", "$-1")
+		c.Want(nil, "GET k")
 		if n := readsAtFollowers(follower); n != 4 {
 			t.Errorf("the follower has answered %d reads, want 4", n)
 		}
@@ -127,8 +121,8 @@ func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		follower := cluster.Nodes()[followerOfOnly(t, cluster)]
-		c := dialPlain(t, follower.Addr())
-		c.expect("SET k v", "+OK")
+		c := resptest.Dial(t, follower.Addr())
+		c.Want("+OK", "SET k v")
 		for _, step := range []struct {
 			commands   string
 			atFollower uint64
@@ -144,7 +138,7 @@ func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 		} {
 			before := readsAtFollowers(follower)
 			for command := range strings.SplitSeq(step.commands, "; ") {
-				if reply, _ := c.ask(command); reply != "+OK" && reply != "v" {
+				if reply := c.Words(command); reply != "OK" && reply != "v" {
 					t.Fatalf("%s = %s, want OK or v", command, reply)
 				}
 			}
@@ -160,9 +154,9 @@ func TestFollowerRead_IsForwardedAmongFiveVoters(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 5, func(c *vegadb.Config) { c.Partitions, c.Replicas = 1, 5 })
 		for i, node := range cluster.Nodes() {
-			c := dialPlain(t, node.Addr())
-			c.expect(fmt.Sprint("SET k ", i), "+OK")
-			c.expect("GET k", fmt.Sprint(i))
+			c := resptest.Dial(t, node.Addr())
+			c.Want("+OK", fmt.Sprint("SET k ", i))
+			c.Want(fmt.Sprint(i), "GET k")
 		}
 		if n := readsAtFollowers(cluster.Nodes()...); n != 0 {
 			t.Errorf("followers have answered %d reads", n)

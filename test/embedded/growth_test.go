@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -125,9 +124,9 @@ func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 		} {
 			suite.EventuallySucceeds(t, func() error {
 				for range kind.times {
-					c.conn.Send(strings.Join(kind.lines, "\r\n"))
+					c.SendAll(kind.lines...)
 					for range kind.lines {
-						c.conn.Receive()
+						c.Receive()
 					}
 				}
 				if st := g.status(); slices.Contains(st.Splits.Crossed, 0) != kind.crosses || len(st.Partitions) != 1 {
@@ -151,8 +150,8 @@ func TestGrowth_OneConnectionOutlastsNewNodesASplitAndADrain(t *testing.T) {
 			suite.Eventually(t, "the cluster's change", func() bool {
 				ended := done(g.status())
 				rounds++
-				c.expect("INCR a", fmt.Sprint(rounds))
-				c.expect(`EVAL "return redis.call('GET', 'a') + redis.call('INCR', 'b')" 0`, fmt.Sprint(2*rounds))
+				c.WantWords(fmt.Sprint(rounds), "INCR a")
+				c.WantWords(fmt.Sprint(2*rounds), `EVAL "return redis.call('GET', 'a') + redis.call('INCR', 'b')" 0`)
 				return ended
 			})
 		}

@@ -26,7 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -162,7 +162,7 @@ func (m *machines) leaders(i int) (names []string) {
 
 func (m *machines) want(address, command, prefix string) {
 	m.t.Helper()
-	if got := realredis.Dial(m.t, address).Do(strings.Split(command, "|")...); !strings.HasPrefix(got, prefix) {
+	if got := resptest.Dial(m.t, address).Do(strings.Split(command, "|")); !strings.HasPrefix(got, prefix) {
 		m.t.Errorf("%q at %s = %q, want %q", command, address, got, prefix)
 	}
 }
@@ -212,7 +212,7 @@ func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) 
 				m.want(address, write, "-NOREPLICAS ")
 			}
 			m.want(address, "EXISTS|a|b", ":0")
-			replies := realredis.Dial(t, address).Pipeline([][]string{{"MULTI"}, {"SET", "a", "1"}, {"EXEC"}})
+			replies := resptest.Dial(t, address).Pipeline([][]string{{"MULTI"}, {"SET", "a", "1"}, {"EXEC"}})
 			if !strings.Contains(strings.Join(replies, ""), "NOREPLICAS") {
 				t.Errorf("a transaction at %s gets %q, want NOREPLICAS", address, replies)
 			}
@@ -462,7 +462,7 @@ func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
 		t.Run(fmt.Sprint(silent), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
-				conn := realredis.Dial(t, addrOf((silent+1)%3))
+				conn := resptest.Dial(t, addrOf((silent+1)%3))
 				conn.Do("PUBSUB", "NUMPAT") // connects the nodes
 				for other := range 3 {
 					m.setLink(hostOf(silent), hostOf(other), simnet.Path{Cut: other != silent})
@@ -470,7 +470,7 @@ func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
 				if got := conn.Do("PUBSUB", "NUMPAT"); got != ":0\r\n" {
 					t.Errorf("PUBSUB NUMPAT = %q, want 0", got)
 				}
-				got := realredis.Dial(t, addrOf(silent)).Do("PUBSUB", "NUMPAT")
+				got := resptest.Dial(t, addrOf(silent)).Do("PUBSUB", "NUMPAT")
 				if !strings.HasPrefix(got, "-") {
 					t.Errorf("at the node that is cut off, PUBSUB NUMPAT = %q, want an error", got)
 				}
@@ -513,7 +513,7 @@ func TestBroadcast_NamesARouterThatIsCutFromTheNode(t *testing.T) {
 		m.setLink(routerHost, hostOf(2), simnet.Path{Cut: true})
 		for _, after := range []time.Duration{time.Second, 40 * time.Second} { // the node forgets the router in between
 			time.Sleep(after)
-			got := realredis.Dial(t, addrOf(2)).Do("CLIENT", "KILL", "ID", "1")
+			got := resptest.Dial(t, addrOf(2)).Do("CLIENT", "KILL", "ID", "1")
 			if !strings.HasPrefix(got, "-ERR only 3 of 4 servers") || !strings.Contains(got, "router "+routerAddr) {
 				t.Errorf("after %v, CLIENT KILL = %q, want an error that names the router", after, got)
 			}

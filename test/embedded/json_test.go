@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -41,35 +42,35 @@ func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		writes := [][2]string{
+		writes := []exchange{
 			{"JSON.SET k $ " + largeJSON(), "+OK"},
-			{jsonScript(1), ":3001"},
-			{jsonScript(500_000), ":3002"},
+			{jsonScript(1), 3001},
+			{jsonScript(500_000), 3002},
 		}
-		var reads [][2]string
+		var reads []exchange
 		for i := range 4 { // some of these keys are in other partitions than k
 			moved := fmt.Sprint("moved", i)
 			writes = append(writes,
-				[2]string{fmt.Sprint("COPY k copy", i), ":1"},
-				[2]string{fmt.Sprintf("RENAME copy%d %s", i, moved), "+OK"},
-				[2]string{fmt.Sprintf("JSON.MSET k $.n 1 %s $.l[0] 5", moved), "+OK"},
+				exchange{fmt.Sprint("COPY k copy", i), 1},
+				exchange{fmt.Sprintf("RENAME copy%d %s", i, moved), "+OK"},
+				exchange{fmt.Sprintf("JSON.MSET k $.n 1 %s $.l[0] 5", moved), "+OK"},
 				// The last path does not see the new member, also when a log is replayed.
-				[2]string{fmt.Sprintf("JSON.MSET %s $.new {} k $.n 1 %[1]s $.new.a 1", moved), "+OK"},
-				[2]string{fmt.Sprintf("JSON.SET emptied%d $ [1]", i), "+OK"},
-				[2]string{fmt.Sprintf("JSON.DEL emptied%d $[0]", i), ":1"},
-				[2]string{fmt.Sprintf("JSON.MSET %s $.l[1] 6 absent $.a 1", moved),
+				exchange{fmt.Sprintf("JSON.MSET %s $.new {} k $.n 1 %[1]s $.new.a 1", moved), "+OK"},
+				exchange{fmt.Sprintf("JSON.SET emptied%d $ [1]", i), "+OK"},
+				exchange{fmt.Sprintf("JSON.DEL emptied%d $[0]", i), 1},
+				exchange{fmt.Sprintf("JSON.MSET %s $.l[1] 6 absent $.a 1", moved),
 					"-ERR new objects must be created at the root"})
 			reads = append(reads,
-				[2]string{"JSON.RESP " + moved + " $.l[0,1,2995,2996]", "*3 :5 :0 :1"},
-				[2]string{"JSON.RESP " + moved + ` "$.o['m7','m8','m499']"`, "*2 :9 :499"},
-				[2]string{"JSON.STRLEN " + moved + " s", ":3002"},
-				[2]string{"JSON.OBJLEN " + moved + " new", ":0"},
-				[2]string{fmt.Sprint("EXISTS emptied", i), ":0"})
+				exchange{"JSON.RESP " + moved + " $.l[0,1,2995,2996]", []any{5, 0, 1}},
+				exchange{"JSON.RESP " + moved + ` "$.o['m7','m8','m499']"`, []any{9, 499}},
+				exchange{"JSON.STRLEN " + moved + " s", 3002},
+				exchange{"JSON.OBJLEN " + moved + " new", 0},
+				exchange{fmt.Sprint("EXISTS emptied", i), 0})
 		}
-		save := [][2]string{{"SAVE", "+OK"}}
-		for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
+		save := []exchange{{"SAVE", "+OK"}}
+		for _, steps := range [][]exchange{writes, append(reads, save...), reads} {
 			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, dir, 8 })
-			wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{"JSON.RESP k $..n", "*1 :1"}))
+			wantReplies(resptest.Dial(t, node.Addr()), append(steps, exchange{"JSON.RESP k $..n", []any{1}}))
 			if err := node.Close(context.Background()); err != nil {
 				t.Fatal(err)
 			}
@@ -98,8 +99,8 @@ func TestJSON_IsImportedFromAFileOfRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Close(context.Background())
-	wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
-		{"JSON.RESP k $..m499", "*1 :499"}, {"JSON.ARRLEN k l", ":3000"},
+	wantReplies(resptest.Dial(t, node.Addr()), []exchange{
+		{"JSON.RESP k $..m499", []any{499}}, {"JSON.ARRLEN k l", 3000},
 	})
 }
 
@@ -107,16 +108,16 @@ func TestJSON_WorksAtEveryClientPortOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 3).Nodes()
-		wantReplies(t, dialPlain(t, nodes[0].Addr()), [][2]string{{"JSON.SET k $ " + largeJSON(), "+OK"}})
+		wantReplies(resptest.Dial(t, nodes[0].Addr()), []exchange{{"JSON.SET k $ " + largeJSON(), "+OK"}})
 		for i, node := range nodes {
-			wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
-				{jsonScript(1), fmt.Sprint(":", 3001+i)},
-				{"JSON.ARRAPPEND k l 2", fmt.Sprint(":", 2999-i)},
-				{`JSON.RESP k "$.o['m7','m8']"`, fmt.Sprint("*1 :", 8+i)},
+			wantReplies(resptest.Dial(t, node.Addr()), []exchange{
+				{jsonScript(1), 3001 + i},
+				{"JSON.ARRAPPEND k l 2", 2999 - i},
+				{`JSON.RESP k "$.o['m7','m8']"`, []any{8 + i}},
 				{fmt.Sprintf("JSON.MSET a $ [] b $ [] c $ [] k $.n %d", i), "+OK"},
 				{"JSON.MSET k $.n 9 a $ 1 absent $.a 1", "-ERR new objects must be created at the root"},
-				{"JSON.RESP k n", fmt.Sprint(":", i)},
-				{"JSON.ARRLEN a", ":0"},
+				{"JSON.RESP k n", i},
+				{"JSON.ARRLEN a", 0},
 			})
 		}
 	})

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,7 +31,7 @@ func TestMain(m *testing.M) {
 	if spec := os.Getenv(serverEnv); spec != "" {
 		serveUntilKilled(spec)
 	}
-	debug.SetGCPercent(400) // the heap is small, so the default would spend an eighth of the time on collections
+	suite.CollectLessOften()
 	os.Exit(m.Run())
 }
 

@@ -3,7 +3,6 @@
 package embedded
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"math/rand/v2"
@@ -14,8 +13,8 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -27,32 +26,14 @@ func allocatedBytes() int {
 	return int(m.TotalAlloc)
 }
 
-// expectReply reads as many bytes as want has, and stops at the first one that differs.
-func expectReply(in *bufio.Reader, want string) error {
-	for at := 0; at < len(want); {
-		if _, err := in.Peek(1); err != nil {
-			return err
-		}
-		got, _ := in.Peek(min(in.Buffered(), len(want)-at))
-		for i := range got {
-			if got[i] != want[at+i] {
-				return fmt.Errorf("from byte %d of the replies, got %.200q, want %.60q", at+i, got[i:], want[at+i:])
-			}
-		}
-		in.Discard(len(got))
-		at += len(got)
-	}
-	return nil
-}
-
 // It measures the allocations of the process, so it is not parallel.
 func TestLargeValues_MakeLittleGarbage(t *testing.T) {
 	const size = 200_000
-	set := resp.AppendCommand(nil, []string{"SET", "key", string(make([]byte, size))})
+	set := []byte(resptest.Command("SET key", make([]byte, size)))
 	check := func(name string, allowed int, addrs ...string) {
-		var clients []*plainClient
+		var clients []*resptest.Client
 		for _, addr := range addrs {
-			clients = append(clients, dialPlain(t, addr))
+			clients = append(clients, resptest.Dial(t, addr))
 		}
 		// The pool needs some requests to fill, and background work allocates too. So the best round counts.
 		const rounds, writes = 8, 12
@@ -62,9 +43,7 @@ func TestLargeValues_MakeLittleGarbage(t *testing.T) {
 			for i := range writes {
 				c := clients[i%len(clients)]
 				c.Write(set)
-				if err := expectReply(c.in, "+OK\r\n"); err != nil {
-					t.Fatalf("%s: SET: %v", name, err)
-				}
+				c.WantNext("+OK")
 			}
 			least = min(least, (allocatedBytes()-before)/writes)
 			if least <= allowed {
@@ -85,11 +64,9 @@ func TestLargeValues_AnAnnouncedSizeAllocatesNothing(t *testing.T) {
 	start := fmt.Appendf(nil, "PING\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s", announced, make([]byte, sent))
 	before := allocatedBytes()
 	for range connections {
-		c := dialPlain(t, node.Addr())
+		c := resptest.Dial(t, node.Addr())
 		c.Write(start)
-		if err := expectReply(c.in, "+PONG\r\n"); err != nil {
-			t.Fatal(err)
-		}
+		c.WantNext("+PONG")
 	}
 	if got := (allocatedBytes() - before) / connections; got > announced/3 {
 		t.Errorf("a connection that sent %d of %d announced bytes made the server allocate %d", sent, announced, got)
@@ -110,16 +87,18 @@ func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
 		vegadbtest.Start(t, durable(t.TempDir(), "never"), patient).Addr())
 	var clients sync.WaitGroup
 	for id := range 2 * len(addrs) {
-		c := dialPlain(t, addrs[id/2])
+		c := resptest.Dial(t, addrs[id/2])
 		clients.Go(func() {
 			random := rand.New(rand.NewPCG(1, uint64(id)))
 			for round := range rounds {
 				pipeline, want := largePipeline(random, fmt.Sprint("client", id))
-				c.SetDeadline(time.Now().Add(2 * time.Minute))
-				go c.Write(pipeline)
-				if err := expectReply(c.in, want); err != nil {
-					t.Errorf("client %d, round %d: %v", id, round, err)
-					return
+				c.Timeout = 2 * time.Minute
+				go c.SendRaw(pipeline)
+				for i := range want {
+					if got := c.Receive(); got != want[i] {
+						t.Errorf("client %d, round %d: reply %d is %.200q, want %.200q", id, round, i, got, want[i])
+						return
+					}
 				}
 			}
 		})
@@ -129,15 +108,15 @@ func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
 
 // largePipeline returns commands that write values of 2 to 512 KiB in several ways and read them
 // back, and the replies that they must get.
-func largePipeline(random *rand.Rand, key string) (pipeline []byte, replies string) {
+func largePipeline(random *rand.Rand, key string) (pipeline string, replies []string) {
 	add := func(reply string, command ...string) {
-		pipeline = resp.AppendCommand(pipeline, command)
-		replies += reply
+		pipeline += resptest.Command(command)
+		replies = append(replies, reply)
 	}
 	for range 4 {
 		word := fmt.Appendf(nil, "%s:%d,", key, random.Uint32())
 		value := string(bytes.Repeat(word, (2<<10<<random.IntN(8)+random.IntN(2<<10))/len(word)))
-		bulk := fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
+		bulk := resptest.Bulk(value)
 		switch random.IntN(5) {
 		case 0:
 			add("+OK\r\n", "SET", key, value, "EX", "1000")
@@ -147,7 +126,7 @@ func largePipeline(random *rand.Rand, key string) (pipeline []byte, replies stri
 			add("+OK\r\n", "MULTI")
 			add("+QUEUED\r\n", "SET", key, value)
 			add("+QUEUED\r\n", "GET", key)
-			add("*2\r\n+OK\r\n"+bulk, "EXEC")
+			add(resptest.Array("+OK\r\n", bulk), "EXEC")
 		case 3:
 			add(bulk, "EVAL", "redis.call('SET', KEYS[1], ARGV[1]) return ARGV[1]", "1", key, value)
 		case 4:

@@ -12,146 +12,179 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
-	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// manyKeyRequests has a request for each command that can block, or can have any number of keys. A word in <> is
-// repeated for each key, with commas for spaces. $k is the key, $n the number of keys, and $a the tag of a
-// partition. $s is a key that holds a string, and $k does not exist. The empty requests have their reasons.
-var manyKeyRequests = map[string]string{
-	"mget exists touch vega|version watch":   "<$s>",
-	"pfcount sinter sunion sdiff del unlink": "<$k>",
-	"sintercard sunioncard sdiffcard":        "$n <$k>",
-	"zunion zinter zdiff zintercard":         "$n <$k>",
-	"json.mget":                              "<$k> .",
-	"mset msetnx":                            "<$k-w,1>",
-	"msetex":                                 "$n <$k-w,1>",
-	"json.mset":                              "<$k-j,.,1>",
-	"bitop":                                  "OR $ato <$k>",
-	"pfmerge sinterstore sunionstore sdiffstore": "$ato <$k>",
-	"zunionstore zinterstore zdiffstore":         "$ato $n <$k>",
-	"lmpop":                                      "$n <$k> LEFT",
-	"zmpop":                                      "$n <$k> MIN",
-	"blpop brpop bzpopmin bzpopmax":              "<$k> 0.01",
-	"blmpop":                                     "0.01 $n <$k> LEFT",
-	"bzmpop":                                     "0.01 $n <$k> MIN",
-	"blmove":                                     "$afrom $ato LEFT LEFT 0.01",
-	"blmovem":                                    "$afrom $ato LEFT LEFT 0.01",
-	"brpoplpush":                                 "$afrom $ato 0.01",
-	"xread":                                      "BLOCK 10 STREAMS <$k> <0>",
-	"xreadgroup":                                 "GROUP g c BLOCK 10 STREAMS <$astream> <>>",
-	"eval eval_ro":                               "for\t_,k\tin\tipairs(KEYS)do\tredis.call('EXISTS',k)end $n <$s>",
-	"vega|exec vega|commit":                      "$n <$k,0> 2 GET $aown",
-	"evalsha evalsha_ro fcall fcall_ro vega|as": "", // run like EVAL
-	"sort sort_ro georadius georadiusbymember":  "", // name at most two keys
-	"migrate":                 "", // is a script's job that needs another server
-	"ssubscribe sunsubscribe": "", // have channels, which they add one at a time
+// manyKeys has the keys from which a test builds large requests.
+type manyKeys struct {
+	tag     string   // the hash tag of the single keys of a request, such as a destination
+	absent  []string // do not exist
+	strings []string // hold strings, if the test has set them
+	noBlock bool     // XREAD does not wait
 }
 
-// manyKeyRequest is one of manyKeyRequests, with the name of its command.
-type manyKeyRequest struct {
-	spec *command.Spec
-	text string
-}
-
-// requestsWithManyKeys fails the test if the table of commands has one that manyKeyRequests lacks.
-func requestsWithManyKeys(t *testing.T) (all []manyKeyRequest) {
-	texts := map[string]string{}
-	for names, text := range manyKeyRequests {
-		for name := range strings.FieldsSeq(names) {
-			texts[name] = text
-		}
+// newManyKeys returns n keys of each kind, which take turns with the hash tags.
+func newManyKeys(n int, tags ...string) manyKeys {
+	k := manyKeys{tag: tags[0]}
+	for i := range n {
+		tag := tags[i%len(tags)]
+		k.absent = append(k.absent, fmt.Sprint(tag, "k", i))
+		k.strings = append(k.strings, fmt.Sprint(tag, "s", i))
 	}
+	return k
+}
+
+// arguments returns the arguments of a command for resptest.Command, or nil. It must know each command that can
+// block or take any number of keys, except for those in withoutManyKeys.
+func (k manyKeys) arguments(name string) []any {
+	const timeout = "0.01"
+	n := len(k.absent)
+	from := k.tag + "from"
+	to := k.tag + "to"
+	repeated := func(word string) []string { return slices.Repeat([]string{word}, n) }
+
+	switch name {
+	case "mget", "exists", "touch", "vega|version", "watch":
+		return []any{k.strings}
+	case "pfcount", "sinter", "sunion", "sdiff", "del", "unlink":
+		return []any{k.absent}
+	case "sintercard", "sunioncard", "sdiffcard", "zunion", "zinter", "zdiff", "zintercard":
+		return []any{n, k.absent}
+	case "json.mget":
+		return []any{k.absent, "."}
+	case "mset", "msetnx":
+		return []any{withValues(k.absent, "-w", "1")}
+	case "msetex":
+		return []any{n, withValues(k.absent, "-w", "1")}
+	case "json.mset":
+		return []any{withValues(k.absent, "-j", ".", "1")}
+	case "bitop":
+		return []any{"OR", to, k.absent}
+	case "pfmerge", "sinterstore", "sunionstore", "sdiffstore":
+		return []any{to, k.absent}
+	case "zunionstore", "zinterstore", "zdiffstore":
+		return []any{to, n, k.absent}
+	case "lmpop":
+		return []any{n, k.absent, "LEFT"}
+	case "zmpop":
+		return []any{n, k.absent, "MIN"}
+	case "blpop", "brpop", "bzpopmin", "bzpopmax":
+		return []any{k.absent, timeout}
+	case "blmpop":
+		return []any{timeout, n, k.absent, "LEFT"}
+	case "bzmpop":
+		return []any{timeout, n, k.absent, "MIN"}
+	case "blmove", "blmovem":
+		return []any{from, to, "LEFT", "LEFT", timeout}
+	case "brpoplpush":
+		return []any{from, to, timeout}
+	case "xread":
+		if k.noBlock {
+			return []any{"STREAMS", k.absent, repeated("0")}
+		}
+		return []any{"BLOCK", 10, "STREAMS", k.absent, repeated("0")}
+	case "xreadgroup":
+		return []any{"GROUP", "g", "c", "BLOCK", 10, "STREAMS", repeated(k.tag + "stream"), repeated(">")}
+	case "eval", "eval_ro":
+		return []any{"for _, k in ipairs(KEYS) do redis.call('EXISTS', k) end", n, k.strings}
+	case "vega|exec", "vega|commit": // watches each key at version 0, and runs one GET
+		return []any{n, withValues(k.absent, "", "0"), 2, "GET", k.tag + "own"}
+	}
+	return nil
+}
+
+// withoutManyKeys has the commands that need no large request of their own.
+var withoutManyKeys = []string{
+	"evalsha", "evalsha_ro", "fcall", "fcall_ro", "vega|as", // run like EVAL
+	"sort", "sort_ro", "georadius", "georadiusbymember", // name at most two keys
+	"migrate",                    // runs like a script, and needs another server
+	"ssubscribe", "sunsubscribe", // add or remove their channels one at a time
+}
+
+// withValues puts values after each key. A suffix renames the keys, so that a write leaves the originals absent.
+func withValues(keys []string, suffix string, values ...string) (args []string) {
+	for _, key := range keys {
+		args = append(args, key+suffix)
+		args = append(args, values...)
+	}
+	return args
+}
+
+// request encodes a command with the keys.
+func (k manyKeys) request(spec *command.Spec) string {
+	name := strings.Split(spec.FullName(), "|")
+	return resptest.Command(append([]any{name}, k.arguments(spec.FullName())...)...)
+}
+
+// createGroup creates the consumer group that XREADGROUP needs.
+func (k manyKeys) createGroup(c *resptest.Client) {
+	c.Want("+OK", "XGROUP CREATE", k.tag+"stream", "g", 0, "MKSTREAM")
+}
+
+// commandsWithManyKeys returns the commands that have a large request. It fails the test if one is missing.
+func commandsWithManyKeys(t *testing.T) (specs []*command.Spec) {
 	table := types.Table()
 	for id := range table.MaxID() + 1 {
 		spec := table.ByID(uint16(id))
-		switch text, listed := texts[spec.FullName()]; {
-		case text != "":
-			all = append(all, manyKeyRequest{spec, strings.ReplaceAll(spec.FullName(), "|", " ") + " " + text})
-		case !listed && (spec.Wait != nil || spec.LastKey < 0 || spec.FindKeys != nil):
-			t.Errorf("manyKeyRequests has no request for %s", spec.FullName())
+		hasRequest := manyKeys{}.arguments(spec.FullName()) != nil
+		needsRequest := spec.Wait != nil || spec.LastKey < 0 || spec.FindKeys != nil
+		if hasRequest {
+			specs = append(specs, spec)
+		} else if needsRequest && !slices.Contains(withoutManyKeys, spec.FullName()) {
+			t.Errorf("add %s to manyKeys.arguments", spec.FullName())
 		}
 	}
-	return all
+	return specs
 }
 
-// expandKeys returns a request with n keys in RESP, without its last line break. tagOf returns the hash tag of a key.
-func expandKeys(text string, n int, tagOf func(i int) string) string {
-	var args []string
-	for word := range strings.SplitSeq(strings.NewReplacer("$a", tagOf(0), "$n", fmt.Sprint(n)).Replace(text), " ") {
-		if word[0] != '<' {
-			args = append(args, word)
+// observeWaits returns a command table that calls observe whenever a blocking command looks at some of its keys.
+// These keys are locked together, and are among args.
+func observeWaits(observe func(args [][]byte)) *command.Table {
+	table := types.NewTable()
+	for _, spec := range table.All() {
+		if spec.Wait == nil {
 			continue
 		}
-		for i := range n {
-			each := strings.ReplaceAll(word[1:len(word)-1], "$k", fmt.Sprint(tagOf(i), "k", i))
-			args = append(args, strings.Split(strings.ReplaceAll(each, "$s", fmt.Sprint(tagOf(i), "s", i)), ",")...)
-		}
-	}
-	var out strings.Builder
-	fmt.Fprintf(&out, "*%d", len(args))
-	for _, arg := range args {
-		fmt.Fprintf(&out, "\r\n$%d\r\n%s", len(arg), arg)
-	}
-	return out.String()
-}
-
-// lockedTogether is set to the number of keys with waitTag that a blocking command has looked at under one lock,
-// if they are too many.
-var (
-	lockedTogether atomic.Int64
-	_              = hookWaits()
-)
-
-func hookWaits() (hooked map[*command.Wait]bool) {
-	table := types.Table()
-	hooked = map[*command.Wait]bool{}
-	for id := range table.MaxID() + 1 {
-		spec := table.ByID(uint16(id))
-		if spec.Wait == nil || hooked[spec.Wait] {
-			continue
-		}
-		hooked[spec.Wait] = true
-		ready := spec.Wait.Ready
-		spec.Wait.Ready = func(c *command.Call, again bool) command.Found {
-			n := 0
-			for _, arg := range c.Args {
-				if bytes.HasPrefix(arg, []byte(waitTag)) {
-					n++
-				}
-			}
-			if n > command.KeysPerLock {
-				lockedTogether.Store(int64(n))
-			}
+		observed := *spec.Wait // commands may share the original
+		ready := observed.Ready
+		observed.Ready = func(c *command.Call, again bool) command.Found {
+			observe(c.Args)
 			return ready(c, again)
 		}
+		spec.Wait = &observed
 	}
-	return hooked
+	return table
 }
-
-const waitTag = "{many}"
 
 func TestManyKeys_OfABlockingCommandAreLockedInGroups(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"many partitions", "own client port", "other client port", "router"} {
-		bubble.Run(t, kind, func(t *testing.T) {
-			c := dialRESP3(t, startPort(t, kind, waitTag), "XGROUP CREATE "+waitTag+"stream g 0 MKSTREAM")
-			for _, r := range requestsWithManyKeys(t) {
-				if r.spec.Wait == nil {
+	keys := newManyKeys(3*command.KeysPerLock, "{many}")
+	for _, port := range []string{"many partitions", "own client port", "other client port", "router"} {
+		bubble.Run(t, port, func(t *testing.T) {
+			var observed atomic.Bool
+			table := observeWaits(func(args [][]byte) {
+				observed.Store(true)
+				if n := bytes.Count(bytes.Join(args, nil), []byte(keys.tag)); n > command.KeysPerLock {
+					t.Errorf("%s locks %d keys together, want at most %d", args[0], n, command.KeysPerLock)
+				}
+			})
+			c := dialRESP3(t, startPort(t, port, keys.tag, withCommands(t, table)))
+			keys.createGroup(c)
+			for _, spec := range commandsWithManyKeys(t) {
+				if spec.Wait == nil {
 					continue
 				}
-				c.conn.Send(expandKeys(r.text, 3*command.KeysPerLock, func(int) string { return waitTag }))
-				if reply := c.conn.Receive(); reply != "_\r\n" {
-					t.Errorf("%s gets %.100q, want a timeout", r.text, reply)
+				c.SendRaw(keys.request(spec))
+				if reply := c.Receive(); !resptest.Match(reply, nil) {
+					t.Errorf("%s returned %.100q, want a timeout", spec.Name, reply)
 				}
-				if n := lockedTogether.Swap(0); n > 0 {
-					t.Errorf("%s has locked %d keys together, want at most %d", r.text, n, command.KeysPerLock)
+				if !observed.Swap(false) {
+					t.Errorf("%s has not looked at its keys", spec.Name)
 				}
 			}
 		})
@@ -163,73 +196,68 @@ func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 	t.Parallel()
 	a := "{" + keyInPartition("a", 1) + "}"
 	b := "{" + keyInPartition("b", 7) + "}"
-	for _, kind := range []string{"many partitions", "other client port"} {
-		bubble.Run(t, kind, func(t *testing.T) {
-			addr := startPort(t, kind, a)
-			slow := dialRESP3(t, addr)
-			other := dialRESP3(t, addr)
-			for _, r := range requestsWithManyKeys(t) {
-				if r.spec.Kind != command.KindRead {
+	for _, port := range []string{"many partitions", "other client port"} {
+		bubble.Run(t, port, func(t *testing.T) {
+			addr := startPort(t, port, a, withSlowKeys(t))
+			reader := dialRESP3(t, addr)
+			write := otherWrites(dialRESP3(t, addr), a, b)
+			for _, spec := range commandsWithManyKeys(t) {
+				if spec.Kind != command.KindRead {
 					continue
 				}
 				key := newSlowKey(a)
 				key.work = 0
-				text := strings.NewReplacer("BLOCK 10 ", "",
-					"<$k>", "<"+key.name+">", "<$s>", "<"+key.name+">").Replace(r.text)
-				request := expandKeys(text, command.CheckpointSteps+1, func(int) string { return a })
-				key.during(t, slow, request, otherWrites(other, a, b))
+				repeated := slices.Repeat([]string{key.name}, command.CheckpointSteps+1)
+				keys := manyKeys{tag: a, absent: repeated, strings: repeated, noBlock: true}
+
+				reader.SendRaw(keys.request(spec))
+				key.whileRead(t, spec.Name, write)
+				reader.WantNext(resptest.Any)
 			}
 		})
 	}
 }
 
-// Writers pass while the keys are pinned. The read must see all of a write, or nothing.
+// A read of so many keys lets writers pass. It must still see all of each write, or nothing of it.
 func TestManyKeys_AreReadAtOneMoment(t *testing.T) {
 	t.Parallel()
 	const n = command.CheckpointSteps + 1
-	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 })
-	db := inprocess.Open(t, client.Options{Addresses: []string{node.Addr()}})
-	read := [][]byte{[]byte("MGET")}
-	for i := range n {
-		read = append(read, fmt.Append(nil, "k", i))
-	}
-	written := []int{1, n / 3, n / 2, n}
-	var done atomic.Bool
-	var writer sync.WaitGroup
-	defer writer.Wait()
-	defer done.Store(true)
-	writer.Go(func() {
-		for round := 0; !done.Load(); round++ {
-			set := []any{"MSET"}
-			del := []any{"DEL"}
-			for _, i := range written {
-				set = append(set, read[i], round)
-				del = append(del, read[i])
-			}
-			writes := [][]any{set, del, set, {"SWAPDB", 0, 1}}
-			if round/100%2 == 0 { // a swap repeats the whole pass, which would hide the other cases
-				writes = writes[:3]
-			}
-			write := writes[round%len(writes)]
-			if _, err := db.Do(t.Context(), write[0].(string), write[1:]...); err != nil {
-				t.Error(err)
-			}
+	addr := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr()
+	keys := newManyKeys(n, "").absent
+	sample := func(all []string) []string { return []string{all[0], all[n/3], all[n/2], all[n-1]} }
+
+	writer := resptest.Dial(t, addr)
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	wg.Go(func() { writeTogether(t, writer, sample(keys)) })
+
+	reader := resptest.Dial(t, addr)
+	for range suite.Size(20, 200) {
+		values := resptest.Strings(reader.Do("MGET", keys))
+		if len(values) != n {
+			t.Fatalf("MGET returned %.100q, want %d values", values, n)
 		}
-	})
-	c := dialRESP3(t, node.Addr())
-	mget := expandKeys("MGET <$k>", n, func(int) string { return "" })
-	rounds := 20
-	if suite.Long {
-		rounds = 200
-	}
-	for range rounds {
-		values := strings.Fields(c.ask(mget))
-		var seen []string
-		for _, i := range written {
-			seen = append(seen, values[i-1])
+		if got := sample(values); slices.Min(got) != slices.Max(got) {
+			t.Fatalf("keys that are always written together have the values %q", got)
 		}
-		if len(slices.Compact(slices.Clone(seen))) != 1 {
-			t.Fatalf("keys that are always written together have the values %q", seen)
+	}
+}
+
+// writeTogether changes all keys with each command, until the test ends.
+func writeTogether(t *testing.T, c *resptest.Client, keys []string) {
+	write := func(command ...any) {
+		if reply := c.Do(command...); !resptest.Match(reply, resptest.Any) {
+			t.Errorf("%v returned %q", command, reply)
+		}
+	}
+	const roundsPerPhase = 30
+	for round := 0; t.Context().Err() == nil; round++ {
+		write("MSET", withValues(keys, "", fmt.Sprint("first", round)))
+		write("DEL", keys)
+		write("MSET", withValues(keys, "", fmt.Sprint("second", round)))
+		// A swap makes the read start again, which would hide the other cases. So only every other phase has swaps.
+		if phase := round / roundsPerPhase; phase%2 == 1 {
+			write("SWAPDB 0 1")
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -67,18 +67,18 @@ func shortReply(reply string) string {
 var keyNames = regexp.MustCompile(`\b[lsn]\b`)
 
 // sendAll sends a request of atTheLimit, with all keys in one slot, and returns the last reply.
-func sendAll(c *realredis.Conn, request string) (reply string) {
+func sendAll(c *resptest.Client, request string) (reply string) {
 	for _, command := range strings.Split(keyNames.ReplaceAllString(request, "{t}$0"), "; ") {
 		args := strings.Fields(command)
 		if script, ok := strings.CutPrefix(command, "EVAL "); ok {
 			args = []string{"EVAL", script, "3", "{t}l", "{t}s", "{t}n"}
 		}
-		reply = c.Do(args...)
+		reply = c.Do(args)
 	}
 	return reply
 }
 
-func checkAtTheLimit(t *testing.T, c *realredis.Conn) {
+func checkAtTheLimit(t *testing.T, c *resptest.Client) {
 	for _, row := range atTheLimit {
 		if got := sendAll(c, refill); got != "+OK\r\n" {
 			t.Fatalf("a script with allow-oom: %q", got)
@@ -89,7 +89,7 @@ func checkAtTheLimit(t *testing.T, c *realredis.Conn) {
 	}
 }
 
-func fillMemory(t *testing.T, c *realredis.Conn) {
+func fillMemory(t *testing.T, c *resptest.Client) {
 	const keys = 64
 	for i := range keys {
 		if got := c.Do("SET", fmt.Sprint("filler", i), strings.Repeat("x", fillerBytes/keys)); got != "+OK\r\n" {
@@ -100,13 +100,13 @@ func fillMemory(t *testing.T, c *realredis.Conn) {
 
 // limitMemory gives a node a limit that its data exceeds by about a tenth.
 func limitMemory(t *testing.T, addr string) {
-	realredis.Dial(t, addr, fmt.Sprint("CONFIG SET maxmemory ", fillerBytes*9/10))
+	resptest.Dial(t, addr, fmt.Sprint("CONFIG SET maxmemory ", fillerBytes*9/10))
 }
 
 func TestMemoryLimit_SingleNodeDecidesAsRedis(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
-	c := realredis.Dial(t, addr)
+	c := resptest.Dial(t, addr)
 	fillMemory(t, c)
 	limitMemory(t, addr)
 	checkAtTheLimit(t, c)
@@ -121,7 +121,7 @@ func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 			leader = nil
 			follower = nil
 			for _, n := range cluster.Nodes() {
-				if realredis.Dial(t, n.RedisClusterAddr()).Do("EXISTS", "s") == ":0\r\n" {
+				if resptest.Dial(t, n.RedisClusterAddr()).Do("EXISTS", "s") == ":0\r\n" {
 					leader = n
 				} else {
 					follower = n
@@ -132,8 +132,8 @@ func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 			}
 			return nil
 		})
-		data := realredis.Dial(t, leader.RedisClusterAddr())
-		proxy := realredis.Dial(t, follower.Addr())
+		data := resptest.Dial(t, leader.RedisClusterAddr())
+		proxy := resptest.Dial(t, follower.Addr())
 		fillMemory(t, proxy)
 
 		limitMemory(t, follower.RedisClusterAddr())

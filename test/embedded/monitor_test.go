@@ -10,7 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -19,16 +19,16 @@ var monitorNoise = regexp.MustCompile(`^\+\d+\.\d{6} | 127\.0\.0\.1:\d+|"|\r\n`)
 
 // monitored sends a pipeline in database 2, and returns the lines that MONITOR shows for it.
 func monitored(t *testing.T, addr string, pipeline ...string) (lines []string) {
-	monitor := realredis.Dial(t, addr)
+	monitor := resptest.Dial(t, addr)
 	c := dialRESP3(t, addr, "SELECT 2")
 	monitor.Send("MONITOR")
 	monitor.Receive()
 	defer monitor.Close()
-	c.conn.Send(strings.Join(append(pipeline, "ECHO end"), "\r\n"))
-	c.until("end")
+	c.SendAll(append(pipeline, "ECHO end")...)
+	c.Until("end")
 	for {
 		line := monitorNoise.ReplaceAllString(monitor.Receive(), "")
-		if strings.HasSuffix(line, "ECHO end") || strings.HasPrefix(line, "lost: ") {
+		if strings.HasSuffix(line, "ECHO end") || resptest.Lost(line) {
 			return lines
 		}
 		lines = append(lines, line)

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -26,7 +27,7 @@ const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
 // leaderOf returns the index of the node that leads a key.
 func leaderOf(t *testing.T, cluster *vegadb.DevCluster, key string) int {
 	return slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
-		return !strings.HasPrefix(dialRESP3(t, addr).ask("EXISTS "+key), "MOVED")
+		return !strings.HasPrefix(dialRESP3(t, addr).Words("EXISTS "+key), "MOVED")
 	})
 }
 
@@ -45,7 +46,7 @@ func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 				`EVAL "#!lua\nreturn redis.pcall('GET', 'f')" 1 b`,
 				`EVAL "#!lua\nredis.call('GET', 'b') return redis.pcall('GET', 'f')" 0`,
 			} {
-				c.expect(line, crossSlot)
+				c.WantWords(crossSlot, line)
 			}
 			for step := range slices.Chunk([]string{
 				"MULTI", "OK", "SET b 1", "QUEUED", "SET f 1", "QUEUED", "EXEC", crossSlot,
@@ -61,18 +62,18 @@ func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 				"SELECT 1", "ERR SELECT is not allowed in cluster mode",
 				`EVAL "return redis.pcall('SELECT', 1)" 1 b`, "ERR SELECT is not allowed in cluster mode",
 			}, 2) {
-				c.expect(step[0], step[1])
+				c.WantWords(step[1], step[0])
 			}
 			const noCluster = `EVAL "#!lua flags=no-cluster\nreturn 1" 1 b`
-			mustSay(t, "no-cluster", c.ask(noCluster), "no-cluster")
-			mustSay(t, "HELLO", c.ask("HELLO 3"), "mode cluster")
-			mustSay(t, "INFO", c.ask("INFO"), "redis_mode:cluster", "cluster_enabled:1")
-			mustSay(t, "HELLO at addr", plain.ask("HELLO 3"), "mode standalone")
-			mustSay(t, "INFO at addr", plain.ask("INFO"), "redis_mode:standalone", "cluster_enabled:0")
-			plain.expect(noCluster, "1")
-			plain.expect("CONFIG GET databases", "databases 16")
-			plain.expect("SELECT 15", "OK")
-			plain.expect("MSET b 1 f 2", "OK")
+			mustSay(t, "no-cluster", c.Words(noCluster), "no-cluster")
+			mustSay(t, "HELLO", c.Words("HELLO 3"), "mode cluster")
+			mustSay(t, "INFO", c.Words("INFO"), "redis_mode:cluster", "cluster_enabled:1")
+			mustSay(t, "HELLO at addr", plain.Words("HELLO 3"), "mode standalone")
+			mustSay(t, "INFO at addr", plain.Words("INFO"), "redis_mode:standalone", "cluster_enabled:0")
+			plain.WantWords("1", noCluster)
+			plain.WantWords("databases 16", "CONFIG GET databases")
+			plain.WantWords("OK", "SELECT 15")
+			plain.WantWords("OK", "MSET b 1 f 2")
 		}
 	})
 }
@@ -92,25 +93,25 @@ func TestRedisClusterPort_RedirectsCommandsButNoTransaction(t *testing.T) {
 			"GET a", moved,
 			"WATCH a", "OK",
 		}, 2) {
-			c.expect(step[0], step[1])
+			c.WantWords(step[1], step[0])
 		}
-		c.until("invalidate nil") // this node would not learn of the next change in time
-		atLeader.expect("INCR a", "3")
-		c.expect("MULTI", "OK")
-		c.expect("INCR a", "QUEUED")
-		c.expect("EXEC", "nil")
+		c.Until("invalidate nil") // this node would not learn of the next change in time
+		atLeader.WantWords("3", "INCR a")
+		c.WantWords("OK", "MULTI")
+		c.WantWords("QUEUED", "INCR a")
+		c.WantWords("nil", "EXEC")
 
-		atLeader.expect(`EVAL "redis.call('INCR', KEYS[1]) return redis.call('INCR', 'b')" 1 a`, crossSlot)
-		atLeader.expect("GET a", "3")
+		atLeader.WantWords(crossSlot, `EVAL "redis.call('INCR', KEYS[1]) return redis.call('INCR', 'b')" 1 a`)
+		atLeader.WantWords("3", "GET a")
 
 		// A watched key counts although it is in another partition than those of the transaction.
 		c = dialRESP3(t, cluster.RedisClusterAddrs()[leader])
 		for _, test := range []struct{ meanwhile, want string }{{"PING", "1"}, {"INCR a", "nil"}} {
-			c.expect("WATCH a", "OK")
-			atLeader.ask(test.meanwhile)
-			c.expect("MULTI", "OK")
-			c.expect("INCR b", "QUEUED")
-			c.expect("EXEC", test.want)
+			c.WantWords("OK", "WATCH a")
+			atLeader.Words(test.meanwhile)
+			c.WantWords("OK", "MULTI")
+			c.WantWords("QUEUED", "INCR b")
+			c.WantWords(test.want, "EXEC")
 		}
 	})
 }
@@ -161,7 +162,8 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 		mustSay(t, "an open port", refused(t, at("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
 
 		node := vegadbtest.Start(t, func(c *vegadb.Config) { c.AdvertiseRedisClusterAddr = "db.example.com:1" })
-		mustSay(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).ask("CLUSTER SLOTS"), "0 16383 db.example.com 1 ")
+		mustSay(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
+			"0 16383 db.example.com 1 ")
 	})
 }
 
@@ -174,8 +176,8 @@ func TestAdvertiseAddr_IsNamedByASingleNode(t *testing.T) {
 		})
 		for addr, want := range map[string]string{node.Addr(): "1", node.RedisClusterAddr(): "7003"} {
 			c := dialRESP3(t, addr)
-			mustSay(t, "CLUSTER SLOTS", c.ask("CLUSTER SLOTS"), "0 16383 db.example.com "+want+" ")
-			c.expect("SENTINEL get-master-addr-by-name mymaster", "db.example.com 1")
+			mustSay(t, "CLUSTER SLOTS", c.Words("CLUSTER SLOTS"), "0 16383 db.example.com "+want+" ")
+			c.WantWords("db.example.com 1", "SENTINEL get-master-addr-by-name mymaster")
 		}
 	})
 }
@@ -201,7 +203,7 @@ func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
 				c.AdvertiseRedisClusterAddr = test.advertiseRedisCluster
 			})
 			suite.Eventually(t, "CLUSTER NODES names "+test.want, func() bool {
-				return strings.Contains(c.ask("CLUSTER NODES"), " "+test.want+"@")
+				return strings.Contains(c.Words("CLUSTER NODES"), " "+test.want+"@")
 			})
 			vegadbtest.Stop(t, second)
 		}
@@ -253,7 +255,7 @@ func TestSentinel_NamesTheClientPortAtBothPorts(t *testing.T) {
 		for _, node := range []*vegadb.Node{vegadbtest.Start(t), vegadbtest.StartCluster(t, 1).Nodes()[0]} {
 			host, port, _ := net.SplitHostPort(node.Addr())
 			for _, addr := range []string{node.Addr(), node.RedisClusterAddr()} {
-				dialRESP3(t, addr).expect("SENTINEL get-master-addr-by-name mymaster", host+" "+port)
+				dialRESP3(t, addr).WantWords(host+" "+port, "SENTINEL get-master-addr-by-name mymaster")
 			}
 		}
 	})
@@ -263,7 +265,7 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		g := startGrowing(t, 1, time.Hour)
-		open := func(setup ...string) *pushClient {
+		open := func(setup ...string) *resptest.Client {
 			return dialRESP3(t, g.Addrs()[0], append([]string{"SELECT 3"}, setup...)...)
 		}
 		writer := open("MSET a 1 b 1")
@@ -272,13 +274,13 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		listener := open()
 		watcher := open("WATCH a")
 		cache := open("CLIENT TRACKING ON")
-		script := writer.ask(`SCRIPT LOAD "return redis.call('INCR', KEYS[1]) + redis.call('INCR', KEYS[2])"`)
-		cache.expect("GET a", "1")
-		popper.conn.Send("BRPOP {a}jobs {b}jobs 0")
-		reader.conn.Send("XREAD BLOCK 0 STREAMS {a}stream $")
-		listener.conn.Send("SUBSCRIBE news")
-		listener.next("subscribe news 1")
-		soon(t, "true", func() string { return fmt.Sprint(strings.Contains(writer.ask("INFO clients"), "blocked_clients:2")) })
+		script := writer.Words(`SCRIPT LOAD "return redis.call('INCR', KEYS[1]) + redis.call('INCR', KEYS[2])"`)
+		cache.WantWords("1", "GET a")
+		popper.Send("BRPOP {a}jobs {b}jobs 0")
+		reader.Send("XREAD BLOCK 0 STREAMS {a}stream $")
+		listener.Send("SUBSCRIBE news")
+		listener.WantMessages("subscribe news 1")
+		soon(t, "true", func() string { return fmt.Sprint(strings.Contains(writer.Words("INFO clients"), "blocked_clients:2")) })
 
 		// One connection is busy all the time.
 		busy := open()
@@ -286,10 +288,11 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		var work sync.WaitGroup
 		work.Go(func() {
 			for n := 1; ; n++ {
-				busy.conn.Send("EVALSHA " + script + " 2 {a}n {b}n\r\nMULTI\r\nINCR {a}m\r\nINCR {b}m\r\nEXEC\r\nINCR c\r\nGET c")
+				busy.SendAll("EVALSHA "+script+" 2 {a}n {b}n", "MULTI", "INCR {a}m", "INCR {b}m", "EXEC", "INCR c",
+					"GET c")
 				var got []string
 				for range 7 {
-					got = append(got, wordsOf(busy.conn.Receive()))
+					got = append(got, resptest.Words(busy.Receive()))
 				}
 				if want := fmt.Sprintf("[%d OK QUEUED QUEUED %d %[2]d %[2]d %[2]d]", 2*n, n); fmt.Sprint(got) != want {
 					t.Errorf("%q, want %s", got, want)
@@ -316,20 +319,20 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		close(stop)
 		work.Wait()
 
-		writer.expect("EVALSHA "+script+" 2 a b", "4")
-		writer.expect("LPUSH {a}jobs x", "1")
-		popper.next("{a}jobs x")
-		writer.expect("XADD {a}stream 1-1 f v", "1-1")
-		reader.next("{a}stream 1-1 f v")
-		dialRESP3(t, g.Addrs()[2]).expect("PUBLISH news hello", "1")
-		listener.next("message news hello")
+		writer.WantWords("4", "EVALSHA "+script+" 2 a b")
+		writer.WantWords("1", "LPUSH {a}jobs x")
+		popper.WantMessages("{a}jobs x")
+		writer.WantWords("1-1", "XADD {a}stream 1-1 f v")
+		reader.WantMessages("{a}stream 1-1 f v")
+		dialRESP3(t, g.Addrs()[2]).WantWords("1", "PUBLISH news hello")
+		listener.WantMessages("message news hello")
 		suite.Eventually(t, "the cache drops a", func() bool {
-			cache.ask("PING")
-			return slices.Contains(cache.pushes, "invalidate a") || slices.Contains(cache.pushes, "invalidate nil")
+			cache.Words("PING")
+			return slices.Contains(cache.Pushes, "invalidate a") || slices.Contains(cache.Pushes, "invalidate nil")
 		})
-		watcher.expect("MULTI", "OK")
-		watcher.expect("INCR a", "QUEUED")
-		watcher.expect("EXEC", "nil")
+		watcher.WantWords("OK", "MULTI")
+		watcher.WantWords("QUEUED", "INCR a")
+		watcher.WantWords("nil", "EXEC")
 	})
 }
 
@@ -340,28 +343,29 @@ func TestXRead_ThatHasWaitedAtASingleNodeGetsTheNextEntryInTheCluster(t *testing
 		g := startGrowing(t, 1, time.Hour)
 		reader := dialRESP3(t, g.Addrs()[0])
 		writer := dialRESP3(t, g.Addrs()[0])
-		reader.conn.Send("XREAD BLOCK 0 STREAMS stream $")
+		reader.Send("XREAD BLOCK 0 STREAMS stream $")
 		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, g.Nodes(), 1) })
 		g.admin(`{"op":"pause"}`)
 		g.addNode()
-		writer.expect("XADD stream 1-1 f v", "1-1")
-		reader.next("stream 1-1 f v")
+		writer.WantWords("1-1", "XADD stream 1-1 f v")
+		reader.WantMessages("stream 1-1 f v")
 	})
 }
 
 func TestEval_ThatWaitsInItsLaneWhenTheFirstPeerJoinsIsExecuted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cluster := vegadbtest.StartCluster(t, 1, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
+		cluster := vegadbtest.StartCluster(t, 1,
+			func(c *vegadb.Config) { c.Partitions = spreadPartitions }, withSlowKeys(t))
 		c := dialRESP3(t, cluster.Addrs()[0])
 		key := newSlowKey("")
 		const script = `EVAL "redis.call('LLEN', ARGV[1]) redis.call('INCR', 'a') return redis.call('INCR', 'b')" 0 `
-		c.conn.Send(script + key.name + "\r\n" + script + "other")
+		c.SendAll(script+key.name, script+"other")
 		<-key.reached
 		time.AfterFunc(time.Second, func() { close(key.release) }) // simulated: the peer has asked to join
 		if _, err := cluster.Add(); err != nil {
 			t.Fatal(err)
 		}
-		c.next("1", "2")
+		c.WantMessages("1", "2")
 	})
 }

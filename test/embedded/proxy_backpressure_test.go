@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -50,7 +50,7 @@ func startWithLargeValues(t *testing.T) (node, router string) {
 		useSmallBuffers(&r.Front)
 		r.MaxRequests = 2 * pipelineRounds
 	}).Addr()
-	conn := realredis.Dial(t, node)
+	conn := resptest.Dial(t, node)
 	for i := range largeKeys {
 		conn.Do("SET", fmt.Sprint("large", i), largeValue(i))
 		conn.Do("HSET", fmt.Sprint("hash", i), "field", largeValue(i))
@@ -62,13 +62,13 @@ func largeValue(i int) string { return strings.Repeat(strconv.Itoa(i%largeKeys),
 
 // sendAfterSmallReads opens the connection's window with small replies, and then sends a form for each round. # in
 // the form stands for the number of a key.
-func sendAfterSmallReads(conn *realredis.Conn, form string) {
+func sendAfterSmallReads(conn *resptest.Client, form string) {
 	conn.Pipeline(slices.Repeat([][]string{{"GET", "small"}}, pipelineRounds*2))
 	var lines []string
 	for i := range pipelineRounds {
 		lines = append(lines, strings.Split(strings.ReplaceAll(form, "#", strconv.Itoa(i%largeKeys)), ";")...)
 	}
-	conn.Send(strings.Join(lines, "\r\n"))
+	conn.SendAll(lines...)
 }
 
 var errorReply = regexp.MustCompile(`^(-|lost)`)
@@ -88,19 +88,19 @@ func TestProxy_SlowsDownAPipelineWhoseClientDoesNotRead(t *testing.T) {
 		node, router := startWithLargeValues(t)
 		for _, addr := range []string{node, router} {
 			for n, form := range forms {
-				conn := realredis.Dial(t, addr)
+				conn := resptest.Dial(t, addr)
 				sendAfterSmallReads(conn, form)
 				time.Sleep(100 * time.Millisecond)
 				if n == 0 {
 					time.Sleep(requestTimeout)
 				}
-				if got := realredis.Dial(t, addr).Do("GET", "large1"); !strings.Contains(got, largeValue(1)) {
+				if got := resptest.Dial(t, addr).Do("GET", "large1"); !strings.Contains(got, largeValue(1)) {
 					t.Fatalf("%s at %s: another client got %.100q, want the value", form, addr, got)
 				}
 				for i := range pipelineRounds {
 					var reply string
 					for range strings.Count(form, ";") + 1 {
-						if reply = (&pushClient{conn: conn}).awaitReply(); errorReply.MatchString(reply) {
+						if reply = awaitReply(conn); errorReply.MatchString(reply) {
 							break
 						}
 					}
@@ -117,7 +117,7 @@ func TestProxy_LetsNoWriteOvertakeAReadThatWaitsForTheClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, router := startWithLargeValues(t)
-		conn := realredis.Dial(t, router)
+		conn := resptest.Dial(t, router)
 		sendAfterSmallReads(conn, "GET large#;APPEND large# x")
 		time.Sleep(time.Second)
 		for i := range pipelineRounds {
@@ -136,10 +136,10 @@ func TestProxy_ServesOthersWhileClientsNeverRead(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, router := startWithLargeValues(t)
 		for range 3 {
-			sendAfterSmallReads(realredis.Dial(t, router), "GET large#")
+			sendAfterSmallReads(resptest.Dial(t, router), "GET large#")
 			time.Sleep(time.Second)
 		}
-		if got := realredis.Dial(t, router).Do("INCR", "n"); got != ":1\r\n" {
+		if got := resptest.Dial(t, router).Do("INCR", "n"); got != ":1\r\n" {
 			t.Errorf("INCR of another client got %q, want 1", got)
 		}
 	})

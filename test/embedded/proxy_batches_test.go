@@ -20,34 +20,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // expectPipeline sends all commands with one write. steps has each command and the beginning of its reply.
-func (c *pushClient) expectPipeline(steps ...string) {
-	c.t.Helper()
+func expectPipeline(c *resptest.Client, steps ...string) {
+	c.T.Helper()
 	var lines []string
 	for i := 0; i < len(steps); i += 2 {
 		lines = append(lines, steps[i])
 	}
-	c.conn.Send(strings.Join(lines, "\r\n"))
+	c.SendAll(lines...)
 	for i := 0; i < len(steps); i += 2 {
-		if got := wordsOf(c.conn.Receive()); !strings.HasPrefix(got+" ", steps[i+1]+" ") {
-			c.t.Fatalf("command %d, %s: %q, want %q", i/2+1, steps[i], got, steps[i+1])
+		if got := resptest.Words(c.Receive()); !strings.HasPrefix(got+" ", steps[i+1]+" ") {
+			c.T.Fatalf("command %d, %s: %q, want %q", i/2+1, steps[i], got, steps[i+1])
 		}
 	}
 }
 
 // commitsOf returns the batches of all coordinators so far, and the log entries of all partitions.
-func commitsOf(cluster *vegadb.DevCluster, c *pushClient, partitions int) (batches, entries int) {
+func commitsOf(cluster *vegadb.DevCluster, c *resptest.Client, partitions int) (batches, entries int) {
 	for _, node := range cluster.Nodes() {
 		totals := node.Facts().Cluster.Transactions.Totals
 		batches += int(totals.Committed + totals.Aborted + totals.Unknown)
 	}
 	for p := range partitions {
 		key := keyInPartition("mark", p)
-		c.expect("SET "+key+" 1", "OK")
-		index, _ := strconv.Atoi(c.ask("VEGA VERSION " + key))
+		c.WantWords("OK", "SET "+key+" 1")
+		index, _ := strconv.Atoi(c.Words("VEGA VERSION " + key))
 		entries += index
 	}
 	return batches, entries
@@ -75,8 +76,8 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				cluster := startThreeNodes(t, partitions)
 				counter := dialRESP3(t, cluster.Addrs()[0])
-				counter.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('second', `+
-					`function(keys) return redis.call('INCR', keys[2]) end)"`, "l")
+				counter.WantWords("l", `FUNCTION LOAD "#!lua name=l\nredis.register_function('second', `+
+					`function(keys) return redis.call('INCR', keys[2]) end)"`)
 				for port, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
 					// A port connects to another node when a request first needs it. A stream that finds
 					// no connection is sent again in short pieces, each with a commit of its own.
@@ -90,7 +91,7 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 							}
 						}
 						batchesBefore, entriesBefore := commitsOf(cluster, counter, partitions)
-						dialRESP3(t, addr).expectPipeline(steps...)
+						expectPipeline(dialRESP3(t, addr), steps...)
 						batches, entries := commitsOf(cluster, counter, partitions)
 						batches -= batchesBefore
 						// Each partition has got a mark, and up to two entries for each batch.
@@ -115,9 +116,9 @@ func TestPipeline_RequestThatFailsLeavesItsNeighboursAlone(t *testing.T) {
 		cluster := startThreeNodes(t, spreadPartitions)
 		other := dialRESP3(t, cluster.Addrs()[0], "ACL SETUSER ana on nopass ~* &* +@all -del")
 		c := dialRESP3(t, cluster.Addrs()[1])
-		soon(t, "OK", func() string { return c.ask("AUTH ana secret") })
-		c.expect("WATCH watched", "OK")
-		other.expect("SET watched 1", "OK")
+		soon(t, "OK", func() string { return c.Words("AUTH ana secret") })
+		c.WantWords("OK", "WATCH watched")
+		other.WantWords("OK", "SET watched 1")
 		var steps []string
 		for i, failing := range [][]string{
 			{"MULTI", "OK", "INCR n", "QUEUED", "EXEC", "nil"},
@@ -138,7 +139,7 @@ func TestPipeline_RequestThatFailsLeavesItsNeighboursAlone(t *testing.T) {
 				steps = append(steps, "EXEC", fmt.Sprint("OK ", 2*i+k+1))
 			}
 		}
-		c.expectPipeline(steps...)
+		expectPipeline(c, steps...)
 	})
 }
 
@@ -194,7 +195,7 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 		const get = `EVAL_RO "return redis.call('GET', KEYS[1])" 1 a`
 		for _, addr := range cluster.Addrs() {
 			c := dialRESP3(t, addr)
-			c.expectPipeline(get, "1", "GET a", "1", get, "1", "SET a 2", "READONLY", "GET a", "1")
+			expectPipeline(c, get, "1", "GET a", "1", get, "1", "SET a 2", "READONLY", "GET a", "1")
 		}
 
 		read := readInStream(0)
@@ -242,16 +243,16 @@ func TestPipeline_LocalReadBehindAScriptNeedsNoLeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		c := dialRESP3(t, cluster.Addrs()[0], "SET a 1", "VEGA CONSISTENCY local")
-		soon(t, "1", func() string { return c.ask("GET a") })
+		soon(t, "1", func() string { return c.Words("GET a") })
 		here := dialRESP3(t, cluster.RedisClusterAddrs()[0], "READONLY", "VEGA CONSISTENCY local")
-		soon(t, "1", func() string { return here.ask("GET a") })
+		soon(t, "1", func() string { return here.Words("GET a") })
 		for _, i := range []int{2, 1} {
 			if err := cluster.Stop(t.Context(), i); err != nil {
 				t.Fatal(err)
 			}
 		}
-		c.conn.Send(`EVAL "return redis.call('INCR', KEYS[1])" 1 b` + "\r\nGET a")
-		if script, read := c.conn.Receive(), wordsOf(c.conn.Receive()); script[0] != '-' || read != "1" {
+		c.SendAll(`EVAL "return redis.call('INCR', KEYS[1])" 1 b`, "GET a")
+		if script, read := c.Receive(), resptest.Words(c.Receive()); script[0] != '-' || read != "1" {
 			t.Errorf("%q, then %q", script, read)
 		}
 	})
@@ -264,8 +265,8 @@ func TestPipeline_OfScriptsOnManyPartitionsReportsEachMiss(t *testing.T) {
 		dialRESP3(t, cluster.Addrs()[0], "CONFIG SET notify-keyspace-events Em")
 		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
 			listener := dialRESP3(t, addr)
-			listener.conn.Send("SUBSCRIBE __keyevent@0__:keymiss")
-			listener.until("subscribe __keyevent@0__:keymiss 1")
+			listener.Send("SUBSCRIBE __keyevent@0__:keymiss")
+			listener.Until("subscribe __keyevent@0__:keymiss 1")
 			var steps []string
 			missing := map[string]bool{}
 			for p := range spreadPartitions {
@@ -273,13 +274,13 @@ func TestPipeline_OfScriptsOnManyPartitionsReportsEachMiss(t *testing.T) {
 				steps = append(steps, "EVAL return(1) 1 "+key, "1", "GET "+key, "nil")
 				missing["message __keyevent@0__:keymiss "+key] = true
 			}
-			dialRESP3(t, addr).expectPipeline(steps...)
+			expectPipeline(dialRESP3(t, addr), steps...)
 			for len(missing) > 0 {
-				push := listener.conn.Receive()
-				if strings.HasPrefix(push, "lost: ") {
+				push := listener.Receive()
+				if resptest.Lost(push) {
 					t.Fatalf("%s: no %v", addr, missing)
 				}
-				delete(missing, wordsOf(push))
+				delete(missing, resptest.Words(push))
 			}
 		}
 	})

@@ -3,7 +3,6 @@
 package embedded
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // Other nodes execute the requests of the client port, and they trust the node that forwards. So that node must check
@@ -58,18 +58,15 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 		}
 	})
 	node := cluster.Nodes()[0]
-	dial := func(addr, user string) *plainClient {
+	dial := func(addr, user string) *resptest.Client {
 		conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: pool})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
-		conn.SetDeadline(time.Now().Add(time.Minute))
-		c := &plainClient{t, conn, bufio.NewReader(conn)}
+		c := resptest.New(t, conn)
 		if user != "" {
-			if reply, _ := c.ask("AUTH " + user + " " + user); reply != "+OK" {
-				t.Fatalf("AUTH %s at %s: %s", user, addr, reply)
-			}
+			c.Want("+OK", "AUTH "+user+" "+user)
 		}
 		return c
 	}
@@ -86,17 +83,13 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 			if port == "Redis Cluster" && want == "+OK" {
 				want = "-CROSSSLOT"
 			}
-			if reply, _ := across.ask(command); !strings.HasPrefix(reply, want) {
+			if reply := across.Do(command); !strings.HasPrefix(reply, want) {
 				t.Errorf("%s port: %s: %s, want %s", port, command, reply, want)
 			}
 		}
-		if reply, _ := dial(node.Addr(), "root").ask("EXISTS other"); reply != ":0" {
-			t.Errorf("%s port: a key outside of the prefixes was written: %s", port, reply)
-		}
+		dial(node.Addr(), "root").Want(0, "EXISTS other")
 
-		plain := dialPlain(t, addr)
-		fmt.Fprint(plain, "PING\r\n")
-		if reply, err := plain.in.ReadString('\n'); err == nil && strings.HasPrefix(reply, "+PONG") {
+		if resptest.Match(resptest.Dial(t, addr).Do("PING"), "+PONG") {
 			t.Errorf("%s port: answers without TLS", port)
 		}
 		for _, refused := range []struct{ user, command, want string }{
@@ -104,7 +97,7 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 			{"viewer", "SET shop:1 x", "-NOPERM"}, {"viewer", "FLUSHALL", "-NOPERM"}, {"viewer", "DEL shop:1", "-NOPERM"},
 			{"shop", "SET other x", "-NOPERM"}, {"shop", "GET other", "-NOPERM"}, {"shop", "MGET shop:1 other", "-NOPERM"}, {"shop", "FLUSHALL", "-NOPERM"},
 		} {
-			if reply, _ := dial(addr, refused.user).ask(refused.command); !strings.HasPrefix(reply, refused.want) {
+			if reply := dial(addr, refused.user).Do(refused.command); !strings.HasPrefix(reply, refused.want) {
 				t.Errorf("%s port, user %q: %s: %s, want %s", port, refused.user, refused.command, reply, refused.want)
 			}
 		}
@@ -120,11 +113,11 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 		{"shop", `VEGA AS rules 3 app - "~* +@all" EVAL "return redis.call('GET', 'other')" 0`, "-ERR ACL failure in script"},
 		{"shop", "VEGA EXEC 0 3 SET other x", "-NOPERM"},
 	} {
-		reply, elements := dial(node.Addr(), q.user).ask(q.command)
-		if len(elements) > 0 {
+		reply := dial(node.Addr(), q.user).Do(q.command)
+		if elements := resptest.Elements(reply); len(elements) > 0 {
 			reply = elements[0]
 		}
-		if !strings.HasPrefix(reply, q.want) {
+		if !resptest.Match(reply, q.want+"...") {
 			t.Errorf("client port, user %q: %s: %s, want %s", q.user, q.command, reply, q.want)
 		}
 	}
@@ -133,25 +126,12 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 	shop := dial(node.Addr(), "shop")
 	viewer := dial(node.Addr(), "viewer")
 	for i := range 20 { // in partitions of all nodes
-		if reply, _ := root.ask(fmt.Sprint("SET other", i, " x")); reply != "+OK" {
-			t.Fatalf("SET by root: %s", reply)
-		}
-		if reply, _ := shop.ask(fmt.Sprint("SET shop:", i, " x")); reply != "+OK" {
-			t.Fatalf("SET by shop: %s", reply)
-		}
-		if reply, _ := viewer.ask(fmt.Sprint("GET other", i)); reply != "x" {
-			t.Errorf("GET by viewer: %s", reply)
-		}
+		root.Want("+OK", fmt.Sprint("SET other", i, " x"))
+		shop.Want("+OK", fmt.Sprint("SET shop:", i, " x"))
+		viewer.Want("x", fmt.Sprint("GET other", i))
 	}
-	if _, keys := shop.ask("KEYS *"); len(keys) != 20 || slices.ContainsFunc(keys, func(k string) bool { return !strings.HasPrefix(k, "shop:") }) {
-		t.Errorf("KEYS by shop: %q", keys)
-	}
-	for _, step := range []struct{ command, want string }{{"MULTI", "+OK"}, {"SET shop:1 z", "+QUEUED"}} {
-		if reply, _ := shop.ask(step.command); reply != step.want {
-			t.Errorf("%s by shop: %s", step.command, reply)
-		}
-	}
-	if reply, all := shop.ask("EXEC"); strings.HasPrefix(reply, "-") || len(all) != 1 {
-		t.Errorf("EXEC by shop: %s, %q", reply, all)
-	}
+	shop.Want(slices.Repeat([]any{"shop:..."}, 20), "KEYS *")
+	shop.Want("+OK", "MULTI")
+	shop.Want("+QUEUED", "SET shop:1 z")
+	shop.Want([]any{"+OK"}, "EXEC")
 }

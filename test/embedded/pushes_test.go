@@ -6,80 +6,28 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// pushClient is a connection that keeps replies and push messages apart. Both are lists of words.
-type pushClient struct {
-	t      *testing.T
-	conn   *realredis.Conn
-	pushes []string // that have arrived before a reply, and were not taken yet
-}
-
-// dialRESP3 connects and sends commands that must answer OK.
-func dialRESP3(t *testing.T, addr string, setup ...string) *pushClient {
+// dialRESP3 connects, and sends commands that must answer OK.
+func dialRESP3(t *testing.T, addr string, setup ...string) *resptest.Client {
 	t.Helper()
-	c := &pushClient{t: t, conn: realredis.Dial(t, addr, "HELLO 3")}
+	c := resptest.Dial(t, addr)
+	c.Timeout = 10 * time.Second
+	c.Do("HELLO 3") // a server that requires a login refuses it
 	for _, line := range setup {
-		c.expect(line, "OK")
+		c.WantWords("OK", line)
 	}
 	return c
-}
-
-func wordsOf(reply string) string { return strings.Join(realredis.Words(reply), " ") }
-
-// ask sends an inline command and returns its reply.
-func (c *pushClient) ask(line string) string {
-	c.conn.Send(line)
-	for {
-		reply := c.conn.Receive()
-		if reply[0] != '>' {
-			return wordsOf(reply)
-		}
-		c.pushes = append(c.pushes, wordsOf(reply))
-	}
-}
-
-func (c *pushClient) expect(line, want string) {
-	c.t.Helper()
-	if got := c.ask(line); got != want {
-		c.t.Fatalf("%s: %q, want %q", line, got, want)
-	}
-}
-
-// until waits for a message, and returns those before it.
-func (c *pushClient) until(want string) (before []string) {
-	c.t.Helper()
-	for !slices.Contains(c.pushes, want) {
-		push := c.conn.Receive()
-		if strings.HasPrefix(push, "lost: ") {
-			c.t.Fatalf("no %q after %q: %s", want, c.pushes, push)
-		}
-		c.pushes = append(c.pushes, wordsOf(push))
-	}
-	i := slices.Index(c.pushes, want)
-	before = c.pushes[:i:i]
-	c.pushes = c.pushes[i+1:]
-	return before
-}
-
-// next checks that these are the next messages.
-func (c *pushClient) next(want ...string) {
-	c.t.Helper()
-	for _, push := range want {
-		if before := c.until(push); len(before) > 0 {
-			c.t.Fatalf("%q before %q", before, push)
-		}
-	}
 }
 
 // startUnreplicated starts two nodes that each lead two partitions, and have no replica of the others.

@@ -4,7 +4,6 @@ package embedded
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -94,22 +93,6 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 	})
 }
 
-// pipeline sends commands with one write, and checks that their replies are want.
-func (c *plainClient) pipeline(commands []string, want string) {
-	c.t.Helper()
-	var input []byte
-	for _, command := range commands {
-		input = resp.AppendCommand(input, strings.Fields(command))
-	}
-	if _, err := c.Write(input); err != nil {
-		c.t.Fatal(err)
-	}
-	got := make([]byte, len(want))
-	if _, err := io.ReadFull(c.in, got); err != nil || string(got) != want {
-		c.t.Fatalf("got %.200q, %v; want %.200q", got, err, want)
-	}
-}
-
 func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -129,10 +112,12 @@ func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
 			sets = append(sets, fmt.Sprint("SET key", i, " v"))
 			gets = append(gets, fmt.Sprint("GET key", i))
 		}
-		c := dialPlain(t, cluster.Nodes()[0].Addr())
-		c.pipeline(sets, strings.Repeat("+OK\r\n", keys))
+		c := resptest.Dial(t, cluster.Nodes()[0].Addr())
+		c.SendRaw(resptest.Commands(sets...))
+		c.WantNext(slices.Repeat([]any{"+OK"}, keys)...)
 		reads, rounds := count()
-		c.pipeline(gets, strings.Repeat("$1\r\nv\r\n", keys))
+		c.SendRaw(resptest.Commands(gets...))
+		c.WantNext(slices.Repeat([]any{"v"}, keys)...)
 		if nowReads, nowRounds := count(); nowReads-reads != keys || nowRounds-rounds > partitions {
 			t.Errorf("%d reads count as %d, with %d rounds", keys, nowReads-reads, nowRounds-rounds)
 		}
@@ -151,13 +136,21 @@ func TestReads_OfAPipelineDoNotHoldTheirLargeRepliesTogether(t *testing.T) {
 		})
 		value := strings.Repeat("v", size)
 		for _, node := range cluster.Nodes() {
-			c := dialPlain(t, node.Addr())
-			c.pipeline([]string{"SET large " + value}, "+OK\r\n")
+			c := resptest.Dial(t, node.Addr())
+			c.Want("+OK", "SET large", value)
 			// After many small replies, the proxy does not expect large ones.
-			c.pipeline(slices.Repeat([]string{"SET small 1"}, gets), strings.Repeat("+OK\r\n", gets))
-			large := slices.Repeat([]string{"GET large"}, gets)
-			replies := strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", size, value), gets)
-			c.pipeline(append([]string{"LPUSH list 1", "DEL list"}, large...), ":1\r\n:1\r\n"+replies)
+			c.Pipelined(func(p *resptest.Pipeline) {
+				for range gets {
+					p.Want("+OK", "SET small", 1)
+				}
+			})
+			c.Pipelined(func(p *resptest.Pipeline) {
+				p.Want(1, "LPUSH list", 1)
+				p.Want(1, "DEL", "list")
+				for range gets {
+					p.Want(value, "GET", "large")
+				}
+			})
 		}
 	})
 }

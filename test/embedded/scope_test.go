@@ -22,6 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -60,7 +61,7 @@ func (p *pool) must(err error) {
 }
 
 // dialAll returns a new connection to each node and router.
-func (p *pool) dialAll(setup ...string) (all []*pushClient) {
+func (p *pool) dialAll(setup ...string) (all []*resptest.Client) {
 	for _, addr := range p.addrs {
 		all = append(all, dialRESP3(p.t, addr, setup...))
 	}
@@ -190,13 +191,13 @@ func TestScope_IsDeclaredForEveryCommandWithoutKeys(t *testing.T) {
 }
 
 // runAll sends commands that are separated by semicolons. A subscription is confirmed by a push.
-func runAll(c *pushClient, lines string) {
+func runAll(c *resptest.Client, lines string) {
 	for line := range strings.SplitSeq(lines, "; ") {
 		if strings.Contains(line, "SUBSCRIBE") {
-			c.conn.Send(line)
-			c.conn.Receive()
+			c.Send(line)
+			c.Receive()
 		} else if line != "" {
-			c.ask(line)
+			c.Words(line)
 		}
 	}
 }
@@ -206,8 +207,8 @@ func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 	admin := dialRESP3(p.t, p.addrs[0])
 	actor := dialRESP3(p.t, p.addrs[at])
 	blocked := dialRESP3(p.t, p.addrs[len(p.addrs)-1])
-	withID := strings.NewReplacer("$ID", blocked.ask("CLIENT ID"))
-	blocked.conn.Send("BLPOP nothing 0")
+	withID := strings.NewReplacer("$ID", blocked.Words("CLIENT ID"))
+	blocked.Send("BLPOP nothing 0")
 	observers := append(p.dialAll(), actor)
 	look := func() (replies []string) {
 		pause := time.Millisecond // of simulated time, in which the other goroutines finish their work
@@ -216,7 +217,7 @@ func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 		}
 		time.Sleep(pause)
 		for _, c := range observers {
-			reply := c.ask(withID.Replace(probe.look))
+			reply := c.Words(withID.Replace(probe.look))
 			replies = append(replies, regexp.MustCompile(cmp.Or(probe.only, "(?s).*")).FindString(reply))
 		}
 		return replies
@@ -227,7 +228,7 @@ func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 	after := look()
 	runAll(dialRESP3(p.t, p.addrs[at]), probe.after)
 	for _, c := range append(observers, admin, blocked) {
-		c.conn.Close()
+		c.Close()
 	}
 
 	var changed []int
@@ -306,9 +307,9 @@ func TestScope_OnlyCommandsAboutTheNodeDependOnTheServer(t *testing.T) {
 			}
 			var replies []string
 			for i, c := range p.dialAll() {
-				c.conn.Send(line)
-				reply := wordsOf(c.conn.Receive())
-				c.conn.Close()
+				c.Send(line)
+				reply := resptest.Words(c.Receive())
+				c.Close()
 				if strings.Contains(reply, "wrong number of arguments") && name != "sync" {
 					p.t.Fatalf("%s needs exampleArguments", name)
 				}
@@ -331,9 +332,9 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 		router := dialRESP3(p.t, p.addrs[poolNodes])
 		expectNamed := func(name string, lines ...string) {
 			p.t.Helper()
-			for _, c := range []*pushClient{node, router} {
+			for _, c := range []*resptest.Client{node, router} {
 				for _, line := range lines {
-					if got := c.ask(line); !strings.HasPrefix(got, "ERR only") || !strings.Contains(got, name) {
+					if got := c.Words(line); !strings.HasPrefix(got, "ERR only") || !strings.Contains(got, name) {
 						p.t.Errorf("%s: %q, want an error that names %s", line, got, name)
 					}
 				}
@@ -341,12 +342,12 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 		}
 		p.must(p.routers[1].Close(p.t.Context()))
 		time.Sleep(time.Second)
-		node.expect("CLIENT KILL ID 1", "0") // a router that has stopped in order is not missed
+		node.WantWords("0", "CLIENT KILL ID 1") // a router that has stopped in order is not missed
 
 		p.must(p.Stop(p.t.Context(), 2))
 		expectNamed("node "+p.addrs[2], "CLIENT UNBLOCK 1", "SCRIPT KILL")
 		// A node that is known to be down has no clients to count, but it would miss a change.
-		soon(p.t, "0", func() string { return node.ask("PUBSUB NUMPAT") })
+		soon(p.t, "0", func() string { return node.Words("PUBSUB NUMPAT") })
 		expectNamed("node "+p.addrs[2], "CLIENT KILL ID 1", "CLIENT PAUSE 0", "CONFIG SET maxmemory 0")
 	})
 }
@@ -360,8 +361,8 @@ func TestBroadcast_ReadsOutlastTheFailureOfAnyNode(t *testing.T) {
 				router := dialRESP3(p.t, p.addrs[poolNodes])
 				p.must(p.Stop(p.t.Context(), failed))
 				var asking sync.WaitGroup
-				asking.Go(func() { router.expect("PUBSUB NUMPAT", "0") })
-				if got := node.ask("CLIENT LIST"); !strings.Contains(got, "name=worker") {
+				asking.Go(func() { router.WantWords("0", "PUBSUB NUMPAT") })
+				if got := node.Words("CLIENT LIST"); !strings.Contains(got, "name=worker") {
 					p.t.Errorf("CLIENT LIST = %q, want the client named worker", got)
 				}
 				asking.Wait()
@@ -377,13 +378,13 @@ func TestClientKill_EndsAUsersConnectionsEverywhere(t *testing.T) {
 		for _, addr := range p.addrs {
 			shop := p.dialAll("AUTH shop a")
 			for _, line := range []string{"CLIENT KILL USER default", "CLIENT LIST", "CLIENT PAUSE 1"} {
-				if got := shop[poolNodes].ask(line); !strings.HasPrefix(got, "NOPERM") {
+				if got := shop[poolNodes].Words(line); !strings.HasPrefix(got, "NOPERM") {
 					p.t.Errorf("%s without the right: %q, want NOPERM", line, got)
 				}
 			}
-			dialRESP3(p.t, addr).expect("CLIENT KILL USER shop", strconv.Itoa(len(shop)))
+			dialRESP3(p.t, addr).WantWords(strconv.Itoa(len(shop)), "CLIENT KILL USER shop")
 			for i, c := range shop {
-				if got := c.conn.Receive(); !strings.HasPrefix(got, "lost: ") {
+				if got := c.Receive(); !resptest.Lost(got) {
 					p.t.Errorf("the connection to server %d got %q, want its end", i, got)
 				}
 			}
@@ -397,9 +398,9 @@ func TestClientKill_ReachesAClientThatPosesAsARouterWithAnOldPassword(t *testing
 		inprocess.Open(p.t,
 			client.Options{Addresses: p.Addrs(), Username: "ops", Password: "old", Name: wire.RouterName})
 		time.Sleep(time.Second)
-		admin.expect("CLIENT KILL USER ops", "0")
-		admin.expect("ACL SETUSER ops resetpass >new", "OK")
-		if got, err := strconv.Atoi(admin.ask("CLIENT KILL USER ops")); err != nil || got < poolNodes {
+		admin.WantWords("0", "CLIENT KILL USER ops")
+		admin.WantWords("OK", "ACL SETUSER ops resetpass >new")
+		if got, err := strconv.Atoi(admin.Words("CLIENT KILL USER ops")); err != nil || got < poolNodes {
 			p.t.Errorf("CLIENT KILL has closed %d connections (%v), want those at all nodes", got, err)
 		}
 	})
@@ -410,16 +411,16 @@ func TestClientKill_SparesTheCallerAndTheConnectionsBetweenServers(t *testing.T)
 		for at := range p.addrs {
 			all := p.dialAll("SET a 1", "SET b 1", "SET c 1")
 			c := all[at]
-			if list := c.ask("CLIENT LIST SKIPME yes"); strings.Count(list, "addr=")/2 != len(all)-1 {
+			if list := c.Words("CLIENT LIST SKIPME yes"); strings.Count(list, "addr=")/2 != len(all)-1 {
 				p.t.Errorf("got the list %s, want %d other clients", list, len(all)-1)
 			}
-			c.expect("CLIENT KILL TYPE normal", strconv.Itoa(len(all)-1))
-			c.expect("CLIENT KILL 127.0.0.1:1", "ERR No such client")
-			c.expect("CLIENT KILL TYPE normal SKIPME no", "1")
-			if got := c.conn.Receive(); !strings.HasPrefix(got, "lost: ") {
+			c.WantWords(strconv.Itoa(len(all)-1), "CLIENT KILL TYPE normal")
+			c.WantWords("ERR No such client", "CLIENT KILL 127.0.0.1:1")
+			c.WantWords("1", "CLIENT KILL TYPE normal SKIPME no")
+			if got := c.Receive(); !resptest.Lost(got) {
 				p.t.Errorf("a client that has killed itself got %q, want its end", got)
 			}
-			c.conn.Close()
+			c.Close()
 			time.Sleep(10 * time.Millisecond) // of simulated time, in which the server removes the connection
 		}
 	})
@@ -431,15 +432,15 @@ func TestConnectionsBetweenNodes_AreNotLimitedOrCountedAsClients(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.IdleTimeout = 2 * time.Second })
 		for _, addr := range cluster.Addrs() {
 			c := dialRESP3(t, addr, "SET a 1", "SET b 1", "SET c 1", "CONFIG SET maxclients 2")
-			c.conn.Close()
+			c.Close()
 		}
 		time.Sleep(time.Second)
-		before, _ := strconv.Atoi(dialRESP3(t, cluster.Addrs()[0]).ask("CLIENT ID"))
+		before, _ := strconv.Atoi(dialRESP3(t, cluster.Addrs()[0]).Words("CLIENT ID"))
 		time.Sleep(5 * time.Second)
 		first := dialRESP3(t, cluster.Addrs()[0])
 		second := dialRESP3(t, cluster.Addrs()[0])
-		first.expect("CLIENT ID", strconv.Itoa(before+1)) // no node had to connect again after idle-timeout
-		if info := second.ask("INFO clients"); !strings.Contains(info, "connected_clients:2\r") {
+		first.WantWords(strconv.Itoa(before+1), "CLIENT ID") // no node had to connect again after idle-timeout
+		if info := second.Words("INFO clients"); !strings.Contains(info, "connected_clients:2\r") {
 			t.Errorf("got %q, want two clients", info)
 		}
 	})
@@ -450,14 +451,14 @@ func TestClientPause_StopsWritesAtEveryNodeAndRouter(t *testing.T) {
 		writers := p.dialAll()
 		admin := dialRESP3(p.t, p.addrs[poolNodes], "CLIENT PAUSE 60000 WRITE")
 		for i, c := range writers {
-			c.conn.Send(fmt.Sprint("SET k", i, " v"))
+			c.Send(fmt.Sprint("SET k", i, " v"))
 		}
 		time.Sleep(time.Second)
-		admin.expect("DBSIZE", "0")
+		admin.WantWords("0", "DBSIZE")
 		began := time.Now()
 		dialRESP3(p.t, p.addrs[0], "CLIENT UNPAUSE")
 		for i, c := range writers {
-			if got := wordsOf(c.conn.Receive()); got != "OK" || time.Since(began) > 10*time.Second {
+			if got := resptest.Words(c.Receive()); got != "OK" || time.Since(began) > 10*time.Second {
 				p.t.Errorf("server %d answered %q after %v, want OK without the rest of the pause",
 					i, got, time.Since(began))
 			}
@@ -469,13 +470,13 @@ func TestClientID_IsUniqueAndNeverRedirectsToAStranger(t *testing.T) {
 	withPool(t, func(p *pool) {
 		seen := map[string]bool{}
 		for at, c := range slices.Concat(p.dialAll(), p.dialAll()) {
-			id := c.ask("CLIENT ID")
+			id := c.Words("CLIENT ID")
 			if n, err := strconv.ParseUint(id, 10, 53); err != nil || n == 0 || seen[id] {
 				p.t.Errorf("got the id %s, want a new one below 2^53", id)
 			}
 			seen[id] = true
 			for i, other := range p.dialAll() {
-				got := other.ask("CLIENT TRACKING ON REDIRECT " + id)
+				got := other.Words("CLIENT TRACKING ON REDIRECT " + id)
 				if sameServer := i == at%len(p.addrs); sameServer != (got == "OK") {
 					p.t.Errorf("REDIRECT from server %d to %d: %q", i, at%len(p.addrs), got)
 				} else if !sameServer && !strings.Contains(got, "connect both clients to the same one") {
@@ -496,9 +497,9 @@ func (p *pool) expectCounter(want string, addrs ...string) {
 		c := dialRESP3(p.t, addr)
 		for key := range 4 {
 			call := fmt.Sprint("EVALSHA ", script.Digest(counterScript), " 1 ", key)
-			c.expect("MULTI", "OK")
-			c.expect(call, "QUEUED")
-			for _, got := range []string{c.ask("EXEC"), c.ask(call)} {
+			c.WantWords("OK", "MULTI")
+			c.WantWords("QUEUED", call)
+			for _, got := range []string{c.Words("EXEC"), c.Words(call)} {
 				if !strings.HasPrefix(got, want) {
 					p.t.Fatalf("EVALSHA at %s: %q, want %s", addr, got, want)
 				}
@@ -534,7 +535,7 @@ func TestScriptLoad_ReachesNodesThatAreDownOrRestartOrJoin(t *testing.T) {
 		p.must(p.Stop(p.t.Context(), 2))
 		c := dialRESP3(p.t, p.addrs[poolNodes])
 		soon(p.t, script.Digest(counterScript), func() string {
-			return c.ask("SCRIPT LOAD " + strconv.Quote(counterScript))
+			return c.Words("SCRIPT LOAD " + strconv.Quote(counterScript))
 		})
 		p.restart(2)
 		for i := range poolNodes { // no cache has the script afterwards
@@ -551,17 +552,13 @@ func TestScriptLoad_ReachesNodesThatAreDownOrRestartOrJoin(t *testing.T) {
 func TestScriptLoad_OfAScriptThatIsTooLargeToStoreReachesAllCaches(t *testing.T) {
 	withPool(t, func(p *pool) {
 		source := "return 1 --" + strings.Repeat("x", 1<<20)
-		conn := dialPlain(p.t, p.addrs[0])
-		fmt.Fprintf(conn.Conn, "*3\r\n$6\r\nSCRIPT\r\n$4\r\nLOAD\r\n$%d\r\n%s\r\n", len(source), source)
-		if reply, _ := conn.ask("PING"); strings.HasPrefix(reply, "-") {
-			p.t.Fatalf("SCRIPT LOAD: %s", reply)
-		}
+		resptest.Dial(p.t, p.addrs[0]).Want(script.Digest(source), "SCRIPT LOAD", source)
 		for i, c := range p.dialAll() {
-			if info := c.ask("INFO everything"); i < poolNodes &&
+			if info := c.Words("INFO everything"); i < poolNodes &&
 				!strings.Contains(info, "number_of_cached_scripts:1") {
 				p.t.Errorf("node %d does not have the script in its cache", i)
 			}
-			c.expect("EVALSHA "+script.Digest(source)+" 1 k", "1")
+			c.WantWords("1", "EVALSHA "+script.Digest(source)+" 1 k")
 		}
 	}, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 })
 }
@@ -569,10 +566,10 @@ func TestScriptLoad_OfAScriptThatIsTooLargeToStoreReachesAllCaches(t *testing.T)
 func TestScriptFlush_IsNotUndoneByANodeThatReturns(t *testing.T) {
 	withPool(t, func(p *pool) {
 		c := dialRESP3(p.t, p.addrs[0])
-		c.expect("SCRIPT LOAD "+strconv.Quote(counterScript), script.Digest(counterScript))
+		c.WantWords(script.Digest(counterScript), "SCRIPT LOAD "+strconv.Quote(counterScript))
 		p.expectCounter("1", p.addrs...)
 		p.must(p.Stop(p.t.Context(), 2))
-		soon(p.t, "OK", func() string { return c.ask("SCRIPT FLUSH") })
+		soon(p.t, "OK", func() string { return c.Words("SCRIPT FLUSH") })
 		p.restart(2)
 		p.expectCounter("NOSCRIPT", append(p.Addrs(), p.addrs[poolNodes:]...)...)
 	})

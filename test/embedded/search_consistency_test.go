@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -126,10 +127,10 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		alone := dialPlain(t, cluster.Addrs()[0])
+		alone := resptest.Dial(t, cluster.Addrs()[0])
 		for _, timeout := range []time.Duration{100 * time.Millisecond, 8 * time.Second} {
 			start := time.Now() // the clock is simulated
-			reply, _ := alone.ask(fmt.Sprint("FT.SEARCH numbers * TIMEOUT ", timeout.Milliseconds()))
+			reply := alone.Do(fmt.Sprint("FT.SEARCH numbers * TIMEOUT ", timeout.Milliseconds()))
 			took := time.Since(start)
 			if reply[0] != '-' || took < timeout || took > timeout+time.Second {
 				t.Errorf("without a majority, the search returned %s after %v, want an error after %v",
@@ -143,12 +144,12 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t).Addr()
-	dialRESP3(t, node, "CONFIG SET work-limit 2000000000", createNumbers).expect("HSET doc:1 t a,a,a,a", "1")
+	dialRESP3(t, node, "CONFIG SET work-limit 2000000000", createNumbers).Want(1, "HSET doc:1 t a,a,a,a")
 	router := inprocess.StartRouter(t, []string{node}, func(r *config.Router) {
 		r.RequestTimeout = 300 * time.Millisecond
 	})
 	endless := "FT.AGGREGATE numbers * APPLY split(@t) AS l GROUPBY 30" + strings.Repeat(" @l", 30) + patiently
-	if reply, _ := dialPlain(t, router.Addr()).ask(endless); !strings.Contains(reply, "request-timeout") {
+	if reply := resptest.Dial(t, router.Addr()).Do(endless); !strings.Contains(reply, "request-timeout") {
 		t.Errorf("a query that outlasts request-timeout returned %s, want an error that names the setting", reply)
 	}
 }

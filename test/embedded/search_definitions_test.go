@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -35,19 +36,19 @@ func atNodeAndRouter(t *testing.T, test func(t *testing.T, addr, node string)) {
 }
 
 // expectAll sends pairs of a command and its reply. A reply that starts with ~ is a part of the expected one.
-func (c *pushClient) expectAll(pairs ...string) {
-	c.t.Helper()
+func expectAll(c *resptest.Client, pairs ...string) {
+	c.T.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
-		got := c.ask(pair[0])
+		got := c.Words(pair[0])
 		if part, isPart := strings.CutPrefix(pair[1], "~"); got != pair[1] && !(isPart && strings.Contains(got, part)) {
-			c.t.Errorf("%s: got %q, want %q", pair[0], got, pair[1])
+			c.T.Errorf("%s: got %q, want %q", pair[0], got, pair[1])
 		}
 	}
 }
 
 func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
-		dialRESP3(t, addr).expectAll(
+		expectAll(dialRESP3(t, addr),
 			createIndex, "OK", createIndex, "Index already exists",
 			"FT.CREATE bad ON JSON SCHEMA $.[ AS a TAG", "~Invalid JSONPath",
 			"SELECT 15", "OK", "FT._LIST", "", "FT.CREATE last SCHEMA t TEXT", "OK",
@@ -67,8 +68,8 @@ func TestDefinitions_NeverShow(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn")
 		events := dialRESP3(t, addr)
-		events.conn.Send("PSUBSCRIBE __keyspace@*")
-		events.conn.Receive()
+		events.Send("PSUBSCRIBE __keyspace@*")
+		events.Receive()
 		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
 		watch, err := db.WatchPrefix(t.Context(), "")
 		if err != nil {
@@ -77,13 +78,13 @@ func TestDefinitions_NeverShow(t *testing.T) {
 		time.Sleep(5 * time.Second) // of simulated time, in which the subscription reaches all nodes
 
 		const last = database.IndexKeyName + "last" // in the same partition, so it keeps its order
-		c.expectAll(
+		expectAll(c,
 			createIndex, "OK", "FT.ALIASADD al idx", "OK",
 			"KEYS *", "", "SCAN 0 COUNT 100000", "0", "DBSIZE", "0",
 			`EVAL "return {redis.call('DBSIZE'), redis.call('KEYS', '*')}" 0`, "0",
 			`EVAL "return not redis.call('RANDOMKEY')" 0`, "1",
 		)
-		got := c.ask("RANDOMKEY") + c.ask("INFO keyspace") + dialRESP3(t, node).ask("INFO keyspace")
+		got := c.Words("RANDOMKEY") + c.Words("INFO keyspace") + dialRESP3(t, node).Words("INFO keyspace")
 		if strings.Contains(got, "db0") || strings.Contains(got, "indexes") {
 			t.Errorf("RANDOMKEY or INFO keyspace shows the definitions: %q", got)
 		}
@@ -93,8 +94,8 @@ func TestDefinitions_NeverShow(t *testing.T) {
 		for e, err := range db.Scan(t.Context(), client.WithAllTypes()) {
 			t.Errorf("the native SCAN shows %q (%v), want nothing", e.Key, err)
 		}
-		c.expectAll("SADD "+last+" indexes", "1")
-		events.next("pmessage __keyspace@* __keyspace@0__:" + last + " new")
+		expectAll(c, "SADD "+last+" indexes", "1")
+		events.WantMessages("pmessage __keyspace@* __keyspace@0__:" + last + " new")
 		for first, err := range watch.Changes(t.Context()) {
 			if first.Key != last {
 				t.Errorf("the first change of the watch is that of %q (%v), want %q", first.Key, err, last)
@@ -102,16 +103,16 @@ func TestDefinitions_NeverShow(t *testing.T) {
 			break
 		}
 		pattern := "{vegadb:*}:" + database.IndexKeyName[len("{vegadb:indexes}:"):]
-		if got := c.ask("SORT " + last + " BY nosort GET " + pattern); strings.Contains(got, "SCHEMA") {
+		if got := c.Words("SORT " + last + " BY nosort GET " + pattern); strings.Contains(got, "SCHEMA") {
 			t.Errorf("SORT shows the definitions: %q", got)
 		}
 	})
 }
 
 // logInAsApp waits until the server knows the user app. A router polls the users.
-func logInAsApp(t *testing.T, addr string) *pushClient {
+func logInAsApp(t *testing.T, addr string) *resptest.Client {
 	c := dialRESP3(t, addr)
-	suite.Eventually(t, "the user app can log in", func() bool { return c.ask("AUTH app a") == "OK" })
+	suite.Eventually(t, "the user app can log in", func() bool { return c.Words("AUTH app a") == "OK" })
 	return c
 }
 
@@ -120,20 +121,21 @@ func TestDefinitions_OnlyAnAdministratorCanNameTheirKey(t *testing.T) {
 		admin := dialRESP3(t, node, "ACL SETUSER app on >a ~* &* +@all -@admin", createIndex, "SET k v")
 		app := logInAsApp(t, addr)
 		for _, number := range []string{"0", "3"} {
-			app.expect("SELECT "+number, "OK")
+			app.WantWords("OK", "SELECT "+number)
 			for _, line := range []string{
 				"GET KEY", "SET KEY v", "DEL k KEY", "MSET a 1 KEY 2", "EXPIRE KEY 1", "DUMP KEY", "RENAME k KEY",
 				"RENAME KEY other", "COPY k KEY DB 5", "MOVE KEY 5", "RESTORE KEY 0 x REPLACE", "SORT k STORE KEY",
 				`EVAL "return 1" 1 KEY`, `EVAL "return redis.call('DEL', 'KEY')" 0`,
 			} {
-				app.expectAll(strings.ReplaceAll(line, "KEY", database.IndexKeyName), "~No permissions to access a key")
+				expectAll(app, strings.ReplaceAll(line, "KEY", database.IndexKeyName),
+					"~No permissions to access a key")
 			}
 		}
 		native := inprocess.Open(t, client.Options{Addresses: []string{addr}, Username: "app", Password: "a"})
 		if _, err := native.Put(t.Context(), database.IndexKeyName, nil); err == nil {
 			t.Error("a native PUT of the key has succeeded, want a refusal")
 		}
-		admin.expectAll("FT._LIST", "idx", "DEL "+database.IndexKeyName, "1", "FT._LIST", "")
+		expectAll(admin, "FT._LIST", "idx", "DEL "+database.IndexKeyName, "1", "FT._LIST", "")
 	})
 }
 
@@ -141,7 +143,7 @@ func TestDefinitions_NeedTheRightToReadTheWholePrefix(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		dialRESP3(t, node, "ACL SETUSER app on >a %R~doc:* ~own:* db=0 +@search +select",
 			createIndex, "FT.CREATE wide PREFIX 2 doc: do SCHEMA n NUMERIC")
-		logInAsApp(t, addr).expectAll(
+		expectAll(logInAsApp(t, addr),
 			"FT.CREATE all SCHEMA n NUMERIC", "~NOPERM", "FT.CREATE own PREFIX 1 own:a SCHEMA n NUMERIC", "OK",
 			"FT._LIST", "idx own",
 			"FT.ALTER wide SCHEMA ADD t TAG", "~NOPERM", "FT.ALIASADD al wide", "~NOPERM",
@@ -156,7 +158,7 @@ func TestDefinitions_NeedTheRightToReadTheWholePrefix(t *testing.T) {
 func TestDropIndex_DeletesOnlyTheDocumentsWithDD(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		const fill = `EVAL "for i = 1, 1100 do redis.call('HSET', 'doc:' .. i, 'n', i) end return 1" 0`
-		dialRESP3(t, addr).expectAll(
+		expectAll(dialRESP3(t, addr),
 			"HSET doc:1 n 1", "1", "SELECT 2", "OK",
 			createIndex, "OK", fill, "1", "HSET doc:unfit n x", "1", "HSET other n 1", "1", "SET doc:string 1", "OK",
 			"FT.DROPINDEX idx", "OK", "DBSIZE", "1103",
@@ -172,8 +174,8 @@ func TestDefinitions_LeaveAnOrdinaryKeyOfTheirNameAlone(t *testing.T) {
 		c := dialRESP3(t, addr)
 		for _, key := range []string{database.IndexTag, database.IndexKeyName} {
 			for _, write := range []string{"SET " + key + " value", "HSET " + key + " idx SCHEMA"} {
-				c.ask(write)
-				c.expectAll(
+				c.Words(write)
+				expectAll(c,
 					"KEYS *", key, "DBSIZE", "1", "FT._LIST", "", createIndex, "~RENAME",
 					"RENAME "+key+" other", "OK", createIndex, "OK", "KEYS *", "other", "FLUSHALL", "OK",
 				)
@@ -187,13 +189,13 @@ func TestDefinitions_LeaveAnOrdinaryKeyToEveryUserWithItsPattern(t *testing.T) {
 		const key = database.IndexTag
 		admin := dialRESP3(t, node, "ACL SETUSER app on >a ~* +@all -@admin", "SET "+key+" old")
 		app := logInAsApp(t, addr)
-		app.expectAll(
+		expectAll(app,
 			"GET "+key, "old", "APPEND "+key+" er", "5", createIndex, "~RENAME",
 			"RENAME "+key+" other", "OK", createIndex, "OK",
 		)
 		// Even a copy of real definitions is only a string under that name, and blocks no further index.
-		admin.expectAll("COPY "+database.IndexKeyName+" copy", "1")
-		app.expectAll(
+		expectAll(admin, "COPY "+database.IndexKeyName+" copy", "1")
+		expectAll(app,
 			"FT.DROPINDEX idx", "OK", "RENAME copy "+key, "OK", "FT.INFO idx", "~no such index", "DBSIZE", "2",
 			createIndex, "OK", "DEL "+key, "1", "FT.INFO idx", "~index_name idx",
 		)
@@ -205,9 +207,9 @@ func TestDefinitions_AreNeverEvicted(t *testing.T) {
 	n := vegadbtest.Start(t)
 	c := dialRESP3(t, n.Addr(), createIndex, "CONFIG SET maxmemory-policy allkeys-lru", "CONFIG SET maxmemory 16mb")
 	for i := range 400 {
-		c.ask(fmt.Sprintf("SETRANGE k%d 200000 x", i))
+		c.Words(fmt.Sprintf("SETRANGE k%d 200000 x", i))
 	}
-	c.expectAll("EXISTS k0 k1 k2", "0", "FT._LIST", "idx")
+	expectAll(c, "EXISTS k0 k1 k2", "0", "FT._LIST", "idx")
 }
 
 func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
@@ -219,14 +221,14 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 		for i, c := range p.dialAll() {
 			want = append(want, fmt.Sprint("kept", i))
 			all.Go(func() {
-				replies[i] = c.ask("FT.CREATE same SCHEMA n NUMERIC")
+				replies[i] = c.Words("FT.CREATE same SCHEMA n NUMERIC")
 				for _, line := range []string{
 					"FT.CREATE dropped# SCHEMA t TEXT", "FT.ALTER idx SCHEMA ADD f# TAG",
 					"FT.CREATE kept# SCHEMA t TEXT",
 					"FT.ALIASADD a# idx", "FT.ALIASUPDATE a# dropped#", "FT.ALIASADD b# idx", "FT.ALIASDEL b#",
 					"FT.DROP a# KEEPDOCS",
 				} {
-					c.expectAll(strings.ReplaceAll(line, "#", fmt.Sprint(i)), "OK")
+					expectAll(c, strings.ReplaceAll(line, "#", fmt.Sprint(i)), "OK")
 				}
 			})
 		}
@@ -234,14 +236,14 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 		if n := strings.Count(strings.Join(replies, " "), "OK"); n != 1 {
 			p.t.Errorf("%d clients have created the same index, want 1: %q", n, replies)
 		}
-		got := strings.Fields(first.ask("FT._LIST"))
+		got := strings.Fields(first.Words("FT._LIST"))
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
 			p.t.Errorf("got the indexes %q, want %q", got, want)
 		}
 		for i := range p.addrs {
-			first.expectAll(fmt.Sprintf("FT.ALTER idx SCHEMA ADD f%d TAG", i), "~Duplicate field")
+			expectAll(first, fmt.Sprintf("FT.ALTER idx SCHEMA ADD f%d TAG", i), "~Duplicate field")
 		}
 	})
 }
@@ -252,13 +254,13 @@ func TestDefinitions_ARepeatedCreateWritesNoLogEntry(t *testing.T) {
 		first := dialRESP3(p.t, p.addrs[0], createIndex)
 		all := p.dialAll()
 		logIndex := func() (index int) { // a version is the index of the entry that has written the key
-			first.ask("INCR " + key)
-			fmt.Sscan(first.ask("VEGA VERSION "+key), &index)
+			first.Words("INCR " + key)
+			fmt.Sscan(first.Words("VEGA VERSION "+key), &index)
 			return index
 		}
 		before := logIndex()
 		for _, c := range all {
-			c.expectAll(createIndex, "Index already exists", "FT._LIST", "idx")
+			expectAll(c, createIndex, "Index already exists", "FT._LIST", "idx")
 		}
 		if after := logIndex(); after != before+1 {
 			p.t.Errorf("the log has grown from %d to %d entries, want only the one of INCR", before, after)

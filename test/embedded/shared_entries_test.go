@@ -3,6 +3,7 @@
 package embedded
 
 import (
+	"bufio"
 	"encoding/binary"
 	"fmt"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // pipelineDepth writes need at most mostEntries. They need more than one if a proxy's window is still small,
@@ -47,8 +49,8 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 			"Redis Cluster": cluster.RedisClusterAddrs()[leader],
 		} {
 			c := dialRESP3(t, addr)
-			c.ask("FLUSHALL")
-			c.expect("SET text x", "OK")
+			c.Words("FLUSHALL")
+			c.WantWords("OK", "SET text x")
 			// N is the number of the write.
 			for _, write := range [][2]string{
 				{"RPUSH list N", "N"}, {"LPOP list", "N"}, {"SET kN N", "OK"}, {"SET kN 0 GET", "N"}, {"GETDEL kN", "0"},
@@ -62,9 +64,9 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 					for n := 1; n <= pipelineDepth; n++ {
 						input = append(input, numbered(write[0], n))
 					}
-					c.expect(strings.Join(input, "\r\n"), numbered(write[1], 1))
+					c.WantWords(numbered(write[1], 1), strings.Join(input, "\r\n"))
 					for n := 2; n <= pipelineDepth; n++ {
-						c.next(numbered(write[1], n))
+						c.WantMessages(numbered(write[1], n))
 					}
 				})
 				if entries > mostEntries {
@@ -82,13 +84,13 @@ func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		c := dialRESP3(t, cluster.RedisClusterAddrs()[leaderOf(t, cluster, "k")])
-		c.expect("RPUSH {k}a x", "1")
+		c.WantWords("1", "RPUSH {k}a x")
 		for _, write := range [][2]string{
 			{"RENAME {k}a {k}a", "OK"}, {"RPOPLPUSH {k}a {k}a", "x"}, {"SORT {k}a ALPHA STORE {k}b", "1"},
 		} {
 			entries := countEntries(t, db, func() {
-				c.expect(write[0]+"\r\n"+write[0], write[1])
-				c.next(write[1])
+				c.WantWords(write[1], write[0]+"\r\n"+write[0])
+				c.WantMessages(write[1])
 			})
 			if entries < 2 {
 				t.Errorf("two times %s have shared an entry", write[0])
@@ -100,7 +102,8 @@ func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
 // sendFrames sends native requests with one write, and returns their replies by ID.
 func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Response {
 	t.Helper()
-	c := dialPlain(t, addr)
+	c := resptest.Dial(t, addr)
+	in := bufio.NewReader(c)
 	output := (&wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: wire.FeatureSessions}).Append(nil)
 	for i := range requests {
 		requests[i].ID = uint32(i)
@@ -111,7 +114,7 @@ func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Respo
 	}
 	next := func(parse func([]byte) ([]byte, int, error)) []byte {
 		for input := []byte(nil); ; {
-			b, err := c.in.ReadByte()
+			b, err := in.ReadByte()
 			input = append(input, b)
 			message, n, invalid := parse(input)
 			if err != nil || invalid != nil {
@@ -175,7 +178,7 @@ func TestWatch_GetsEachWriteOfAPipelineAtTheRedisClusterPort(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := dialRESP3(t, cluster.RedisClusterAddrs()[leaderOf(t, cluster, "k")])
-		c.expect("INCR k\r\nINCR k\r\nINCR k", "1")
+		c.WantWords("1", "INCR k\r\nINCR k\r\nINCR k")
 		want := 1
 		for change, err := range watch.Changes(t.Context()) {
 			if err != nil || string(change.Value) != fmt.Sprint(want) {

@@ -17,9 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -35,14 +37,24 @@ type slowKey struct {
 }
 
 var (
-	slowKeys     sync.Map // by name
-	slowKeyCount atomic.Int64
-	// allReads have the hook before any server starts.
-	allReads = hookReads()
+	slowKeys               sync.Map // by name
+	slowKeyCount           atomic.Int64
+	slowCommands, allReads = newSlowCommands()
 )
 
-func hookReads() (reads []*command.Spec) {
-	table := types.Table()
+// withCommands gives the nodes of a test their own command table.
+func withCommands(t *testing.T, table *command.Table) func(*vegadb.Config) {
+	return func(c *vegadb.Config) {
+		c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) { o.Commands = table }}
+	}
+}
+
+// withSlowKeys is needed by the nodes of each test that uses a slowKey.
+func withSlowKeys(t *testing.T) func(*vegadb.Config) { return withCommands(t, slowCommands) }
+
+// newSlowCommands returns a command table whose reads look for a slowKey, and these reads.
+func newSlowCommands() (table *command.Table, reads []*command.Spec) {
+	table = types.NewTable()
 	for id := range table.MaxID() + 1 {
 		named := table.ByID(uint16(id))
 		spec := cmp.Or(named.Variant, named)
@@ -60,7 +72,7 @@ func hookReads() (reads []*command.Spec) {
 			do(c)
 		}
 	}
-	return reads
+	return table, reads
 }
 
 func newSlowKey(tag string) *slowKey {
@@ -79,24 +91,28 @@ func (k *slowKey) delay(c *command.Call) {
 	<-k.release
 }
 
+// whileRead waits until a request reads the key, calls meanwhile, and then lets the read end.
+func (k *slowKey) whileRead(t *testing.T, request string, meanwhile func()) {
+	t.Helper()
+	defer close(k.release)
+	select {
+	case <-k.reached:
+	case <-time.After(time.Minute):
+		t.Fatalf("%s was not executed", request)
+	}
+	meanwhile()
+}
+
 // during sends lines, and calls meanwhile while they read the key. It returns the last reply.
-func (k *slowKey) during(t *testing.T, c *pushClient, lines string, meanwhile func()) (reply string) {
+func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, meanwhile func()) (reply string) {
 	t.Helper()
 	all := strings.Split(lines, ";")
 	for _, line := range all {
-		c.conn.Send(line)
+		c.Send(line)
 	}
-	func() {
-		defer close(k.release)
-		select {
-		case <-k.reached:
-		case <-time.After(time.Minute):
-			t.Fatalf("%s was not executed", lines)
-		}
-		meanwhile()
-	}()
+	k.whileRead(t, lines, meanwhile)
 	for range all {
-		reply = wordsOf(c.conn.Receive())
+		reply = resptest.Words(c.Receive())
 	}
 	return reply
 }
@@ -138,38 +154,37 @@ func slowForms() []string {
 
 // otherWrites returns a function that writes other keys: in all stripes, in the lane of the tag a, and
 // across partitions.
-func otherWrites(c *pushClient, a, b string) func() {
+func otherWrites(c *resptest.Client, a, b string) func() {
 	del := "DEL"
 	for i := range 200 {
 		del += fmt.Sprint(" ", a, i)
 	}
 	return func() {
 		began := time.Now()
-		c.expect(del, "0")
-		c.expect(`EVAL "return redis.call('SET', KEYS[1], 1)" 1 `+a+"other", "OK")
-		c.expect("MSET "+a+"other 1 "+b+"other 1", "OK")
+		c.WantWords("0", del)
+		c.WantWords("OK", `EVAL "return redis.call('SET', KEYS[1], 1)" 1 `+a+"other")
+		c.WantWords("OK", "MSET "+a+"other 1 "+b+"other 1")
 		if took := time.Since(began); took >= reserve.Brief {
-			c.t.Errorf("the writes took %v", took)
+			c.T.Errorf("the writes took %v", took)
 		}
 	}
 }
 
 // startPort starts a node or a cluster, and returns the address of one kind of port.
-func startPort(t *testing.T, kind, key string) string {
+func startPort(t *testing.T, kind, key string, options ...func(*vegadb.Config)) string {
 	switch kind {
 	case "one partition":
-		return vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 1 }).Addr()
+		return vegadbtest.Start(t, append(options, func(c *vegadb.Config) { c.Partitions = 1 })...).Addr()
 	case "many partitions":
-		return vegadbtest.Start(t).Addr()
+		return vegadbtest.Start(t, options...).Addr()
 	}
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
-		// longer than a slow transaction may run
+	cluster := vegadbtest.StartCluster(t, 3, append(options, func(c *vegadb.Config) {
 		c.Partitions = spreadPartitions
-		c.ProxyTimeout = time.Minute
-	})
+		c.ProxyTimeout = time.Minute // longer than a slow transaction may run
+	})...)
 	keepLeadersSpread(t, cluster)
 	leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
-		return dialRESP3(t, addr).ask("EXISTS "+key) == "0"
+		return dialRESP3(t, addr).Words("EXISTS "+key) == "0"
 	})
 	switch kind {
 	case "Redis Cluster port":
@@ -191,7 +206,7 @@ func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	const ofClusters = 3 // these share the commands in the quick form
 	for n, kind := range kinds {
 		bubble.Run(t, kind, func(t *testing.T) {
-			addr := startPort(t, kind, a)
+			addr := startPort(t, kind, a, withSlowKeys(t))
 			slow := dialRESP3(t, addr)
 			other := dialRESP3(t, addr)
 			for i, named := range allReads {
@@ -209,7 +224,7 @@ func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		db := inprocess.Open(t, client.Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
+		db := inprocess.Open(t, client.Options{Addresses: []string{vegadbtest.Start(t, withSlowKeys(t)).Addr()}})
 		key := newSlowKey("")
 		var readers sync.WaitGroup
 		for range 200 {
@@ -232,22 +247,22 @@ func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		addr := startPort(t, "Redis Cluster port", "{a}")
+		addr := startPort(t, "Redis Cluster port", "{a}", withSlowKeys(t))
 		for range script.Concurrency() {
 			key := newSlowKey("{a}")
 			defer close(key.release)
-			dialRESP3(t, addr).conn.Send(`EVAL_RO "return redis.call('LLEN', KEYS[1])" 1 ` + key.name)
+			dialRESP3(t, addr).Send(`EVAL_RO "return redis.call('LLEN', KEYS[1])" 1 ` + key.name)
 			<-key.reached
-			dialRESP3(t, addr).conn.Send("LLEN " + key.name)
+			dialRESP3(t, addr).Send("LLEN " + key.name)
 		}
 		time.Sleep(100 * time.Millisecond) // simulated: all have arrived
 		c := dialRESP3(t, addr)
 		key := newSlowKey("{a}")
 		for range 10 {
-			c.ask("RPUSH {a}list" + strings.Repeat(" a", 10_000))
+			c.Words("RPUSH {a}list" + strings.Repeat(" a", 10_000))
 		}
-		c.expect("RPUSH {a}list b", "100001")
-		c.expect("LPOS {a}list b", "100000")
+		c.WantWords("100001", "RPUSH {a}list b")
+		c.WantWords("100000", "LPOS {a}list b")
 		key.during(t, c, "MULTI;INCR {a}n;LRANGE "+key.name+" 0 -1;EXEC", func() {})
 	})
 }
@@ -255,14 +270,14 @@ func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
 func TestLongRead_EndsAfterItsClientHasLeft(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := dialRESP3(t, vegadbtest.Start(t).Addr())
+		c := dialRESP3(t, vegadbtest.Start(t, withSlowKeys(t)).Addr())
 		key := newSlowKey("")
 		for _, line := range []string{"MULTI", "LLEN " + key.name, "LLEN " + key.name} {
-			c.ask(line)
+			c.Words(line)
 		}
-		c.conn.Send("EXEC")
+		c.Send("EXEC")
 		<-key.reached
-		c.conn.Close()
+		c.Close()
 		time.Sleep(6 * time.Second) // simulated
 		close(key.release)
 		time.Sleep(time.Second)
@@ -272,7 +287,7 @@ func TestLongRead_EndsAfterItsClientHasLeft(t *testing.T) {
 	})
 }
 
-func testSlowRead(t *testing.T, c *pushClient, named *command.Spec, a, b string, write func()) {
+func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b string, write func()) {
 	for _, form := range slowForms() {
 		key := newSlowKey(a)
 		read, spec := readOf(t, named, key.name)
@@ -292,36 +307,36 @@ func testSlowRead(t *testing.T, c *pushClient, named *command.Spec, a, b string,
 }
 
 // A long read shows the values of its start, and later commands of its connection wait for it.
-func testMomentOfLongRead(t *testing.T, slow, other *pushClient, a string) {
+func testMomentOfLongRead(t *testing.T, slow, other *resptest.Client, a string) {
 	key := newSlowKey(a)
 	with := strings.NewReplacer("$a", a, "$k", key.name).Replace
-	other.expect(with("SETRANGE $along 100000 old"), "100003")
-	other.expect(with("RPUSH $atree")+strings.Repeat(" old", 1000), "1000")
-	other.expect(with("HSET $apacked f old"), "1")
+	other.WantWords("100003", with("SETRANGE $along 100000 old"))
+	other.WantWords("1000", with("RPUSH $atree")+strings.Repeat(" old", 1000))
+	other.WantWords("1", with("HSET $apacked f old"))
 	const reads = "MULTI;EXISTS $k;GETRANGE $along -3 -1;LINDEX $atree 500;HGET $apacked f;LLEN $anew;EXEC"
 	got := key.during(t, slow, with(reads), func() {
-		slow.conn.Send(with("LLEN $anew"))
-		other.expect(with("SETRANGE $along 100000 new"), "100003")
-		other.expect(with("LSET $atree 500 new"), "OK")
-		other.expect(with("HSET $apacked f new"), "0")
-		other.expect("FLUSHALL", "OK")
-		other.expect(with("RPUSH $anew x"), "1")
+		slow.Send(with("LLEN $anew"))
+		other.WantWords("100003", with("SETRANGE $along 100000 new"))
+		other.WantWords("OK", with("LSET $atree 500 new"))
+		other.WantWords("0", with("HSET $apacked f new"))
+		other.WantWords("OK", "FLUSHALL")
+		other.WantWords("1", with("RPUSH $anew x"))
 	})
-	got += " " + wordsOf(slow.conn.Receive())
+	got += " " + resptest.Words(slow.Receive())
 	if want := "0 old old old 0 1"; got != want {
 		t.Errorf("the long read and the next one: %q, want %q", got, want)
 	}
-	other.expect(with("DEL $anew"), "1")
+	other.WantWords("1", with("DEL $anew"))
 }
 
 // A script that has used all keys is refused soon after any kind of write has begun to wait for it.
-func testSlowListing(t *testing.T, slow, other *pushClient, a, b string) {
+func testSlowListing(t *testing.T, slow, other *resptest.Client, a, b string) {
 	for _, write := range []string{"SET " + a + "x 1", "MSET " + a + "x 1 " + b + "x 1"} {
 		key := newSlowKey(a)
 		script := `EVAL_RO "redis.call('DBSIZE') return redis.call('GET', KEYS[1])" 1 ` + key.name
 		reply := key.during(t, slow, script, func() {
 			began := time.Now()
-			other.expect(write, "OK")
+			other.WantWords("OK", write)
 			if took := time.Since(began); took > 3*reserve.Brief {
 				t.Errorf("%s has waited for %v", write, took)
 			}
@@ -336,12 +351,12 @@ func testSlowListing(t *testing.T, slow, other *pushClient, a, b string) {
 func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startSharded(t, 2)
+		c := startSharded(t, 2, withSlowKeys(t))
 		addr := c.Nodes()[c.coordinator].Addr()
 		slow := dialRESP3(t, addr)
 		other := dialRESP3(t, addr)
 		key := newSlowKey(c.tag(1))
-		other.expect("SETRANGE "+key.name+" 900000 x", "900001") // too large to travel
+		other.WantWords("900001", "SETRANGE "+key.name+" 900000 x") // too large to travel
 		lines := "MULTI;INCR " + c.tag(0) + "own;BITCOUNT " + key.name + ";EXEC"
 		got := key.during(t, slow, lines, func() {
 			for range 20 { // meanwhile the coordinator repeats its request
@@ -358,15 +373,15 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		addr := startPort(t, "Redis Cluster port", "{a}")
+		addr := startPort(t, "Redis Cluster port", "{a}", withSlowKeys(t))
 		slow := dialRESP3(t, addr)
 		other := dialRESP3(t, addr)
 		key := newSlowKey("{a}")
 		got := key.during(t, slow, "MULTI;INCR {a}n;LRANGE "+key.name+" 0 -1;INCR {a}n;EXEC", func() {
-			other.conn.Send(`EVAL "return redis.call('INCR', KEYS[1])" 1 {a}n`)
+			other.Send(`EVAL "return redis.call('INCR', KEYS[1])" 1 {a}n`)
 			time.Sleep(6 * time.Second)
 		})
-		if n := wordsOf(other.conn.Receive()); !strings.Contains(got, "ran for too long") || n != "1" {
+		if n := resptest.Words(other.Receive()); !strings.Contains(got, "ran for too long") || n != "1" {
 			t.Errorf("EXEC: %q, and then the counter is %s", got, n)
 		}
 	})
@@ -378,9 +393,9 @@ func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3)
 		c := dialRESP3(t, cluster.Nodes()[0].Addr(), "MSET {a}w1 9 {a}w2 8")
-		c.expect("RPUSH {a}ids 1 2", "2")
+		c.WantWords("2", "RPUSH {a}ids 1 2")
 		for _, addr := range cluster.RedisClusterAddrs() {
-			dialRESP3(t, addr, "READONLY").expect("SORT_RO {a}ids BY {a}w*", "2 1")
+			dialRESP3(t, addr, "READONLY").WantWords("2 1", "SORT_RO {a}ids BY {a}w*")
 		}
 	})
 }
@@ -389,10 +404,10 @@ func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
 func TestLongRead_WithAHugeReplyIsComplete(t *testing.T) {
 	t.Parallel()
 	c := dialRESP3(t, vegadbtest.Start(t).Addr())
-	c.expect("SETRANGE s 500000 x", "500001")
+	c.WantWords("500001", "SETRANGE s 500000 x")
 	value := strings.Repeat("\x00", 500_000) + "x"
-	if got := c.ask("MGET" + strings.Repeat(" s", 20)); got+" " != strings.Repeat(value+" ", 20) {
+	if got := c.Words("MGET" + strings.Repeat(" s", 20)); got+" " != strings.Repeat(value+" ", 20) {
 		t.Errorf("MGET: a wrong reply of %d bytes", len(got))
 	}
-	c.expect("PING", "PONG")
+	c.WantWords("PONG", "PING")
 }

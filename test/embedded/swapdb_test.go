@@ -4,7 +4,6 @@ package embedded
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -19,24 +19,23 @@ func TestSwapDB_SurvivesRestarts(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		const before, after = "one", "zero"
+
 		for round := range 3 {
 			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, dir })
-			c := dialPlain(t, node.Addr())
-			requests := []string{"GET k", "SELECT 1", "GET k", "DBSIZE"}
-			want := []string{before, "+OK", after, ":2"}
-			switch round {
-			case 0:
-				requests = append([]string{"SET k zero", "SET more x", "SELECT 1", "SET k one", "SWAPDB 0 1", "SELECT 0"}, requests...)
-				want = append([]string{"+OK", "+OK", "+OK", "+OK", "+OK", "+OK"}, want...)
-			case 1: // from the log; the next round begins with the snapshot
-				requests = append(requests, "SAVE")
-				want = append(want, "+OK")
+			c := resptest.Dial(t, node.Addr())
+			if round == 0 {
+				c.Want("+OK", "MSET k zero more x")
+				c.Want("+OK", "SELECT 1")
+				c.Want("+OK", "SET k one")
+				c.Want("+OK", "SWAPDB 0 1")
+				c.Want("+OK", "SELECT 0")
 			}
-			for i, request := range requests {
-				if reply, _ := c.ask(request); reply != want[i] {
-					t.Errorf("round %d: %s: %s, want %s", round, request, reply, want[i])
-				}
+			c.Want("one", "GET k")
+			c.Want("+OK", "SELECT 1")
+			c.Want("zero", "GET k")
+			c.Want(2, "DBSIZE")
+			if round == 1 { // this round has replayed the log, and the next one loads the snapshot
+				c.Want("+OK", "SAVE")
 			}
 			if err := node.Close(context.Background()); err != nil {
 				t.Fatal(err)
@@ -52,25 +51,20 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		nodes := cluster.Nodes()
-		one := dialPlain(t, nodes[0].Addr())
-		other := dialPlain(t, nodes[1].Addr())
+		one := resptest.Dial(t, nodes[0].Addr())
+		other := resptest.Dial(t, nodes[1].Addr())
 		db := inprocess.Open(t, client.Options{Addresses: []string{nodes[2].Addr()}})
-		var replies []string
-		for _, step := range []struct {
-			c       *plainClient
-			request string
-		}{
-			{one, "SET k zero"}, {one, "SELECT 1"}, {one, "SET k one"}, {other, "WATCH k"}, {one, "SWAPDB 0 1"},
-			{other, "GET k"}, {one, "GET k"}, {other, "MULTI"}, {other, "PING"}, {other, "EXEC"},
-			{dialPlain(t, nodes[0].RedisClusterAddr()), "SWAPDB 0 1"},
-		} {
-			reply, _ := step.c.ask(step.request)
-			replies = append(replies, reply)
-		}
-		want := []string{"+OK", "+OK", "+OK", "+OK", "+OK", "one", "zero", "+OK", "+QUEUED", "*-1", "-ERR SWAPDB is not allowed in cluster mode"}
-		if !slices.Equal(replies, want) {
-			t.Errorf("%q\nwant %q", replies, want)
-		}
+		one.Want("+OK", "SET k zero")
+		one.Want("+OK", "SELECT 1")
+		one.Want("+OK", "SET k one")
+		other.Want("+OK", "WATCH k")
+		one.Want("+OK", "SWAPDB 0 1")
+		other.Want("one", "GET k")
+		one.Want("zero", "GET k")
+		other.Want("+OK", "MULTI")
+		other.Want("+QUEUED", "PING")
+		other.Want(resptest.NilArray, "EXEC")
+		resptest.Dial(t, nodes[0].RedisClusterAddr()).Want("-ERR SWAPDB is not allowed in cluster mode", "SWAPDB 0 1")
 		if value, err := db.Get(ctx, "k"); err != nil || string(value) != "one" {
 			t.Errorf("the Go client gets %q, %v", value, err)
 		}
@@ -80,13 +74,11 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 func TestSwapDB_ExchangesTheDatabasesOfAllPartitionsOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := dialPlain(t, startThreeNodes(t, 6).Nodes()[0].Addr())
-		for _, step := range [][2]string{
-			{"MSET a 1 b 2 c 3", "+OK"}, {"SWAPDB 0 1", "+OK"}, {"EXISTS a b c", ":0"}, {"SELECT 1", "+OK"}, {"EXISTS a b c", ":3"},
-		} {
-			if reply, _ := c.ask(step[0]); reply != step[1] {
-				t.Fatalf("%s = %s, want %s", step[0], reply, step[1])
-			}
-		}
+		c := resptest.Dial(t, startThreeNodes(t, 6).Nodes()[0].Addr())
+		c.Want("+OK", "MSET a 1 b 2 c 3")
+		c.Want("+OK", "SWAPDB 0 1")
+		c.Want(0, "EXISTS a b c")
+		c.Want("+OK", "SELECT 1")
+		c.Want(3, "EXISTS a b c")
 	})
 }

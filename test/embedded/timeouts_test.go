@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -31,9 +32,9 @@ import (
 const requestTimeout = 5 * time.Second
 
 // awaitReply returns the next reply, however often the connection's own read times out before it.
-func (c *pushClient) awaitReply() (reply string) {
+func awaitReply(c *resptest.Client) (reply string) {
 	for range 10 {
-		if reply = c.conn.Receive(); !strings.HasSuffix(reply, "i/o timeout") {
+		if reply = c.Receive(); !strings.HasSuffix(reply, "i/o timeout") {
 			break
 		}
 	}
@@ -69,7 +70,7 @@ func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) 
 		"reads across partitions": "SINTERCARD 3 $k b c",
 	}
 	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 4)
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 4 }, withSlowKeys(t))
 		router := inprocess.StartRouter(t, cluster.Addrs())
 		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // at least one does not lead
 			for name, form := range forms {
@@ -77,9 +78,9 @@ func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) 
 				key := newPacedKey(t, "{a}")
 				lines := strings.Split(strings.ReplaceAll(form, "$k", key.name), ";")
 				began := time.Now()
-				c.conn.Send(strings.TrimSpace(strings.Repeat(strings.Join(lines, "\r\n")+"\r\n", rounds)))
+				c.Send(strings.TrimSpace(strings.Repeat(strings.Join(lines, "\r\n")+"\r\n", rounds)))
 				for i := range rounds * len(lines) {
-					if reply := c.awaitReply(); strings.Contains(reply, "-") || strings.HasPrefix(reply, "lost") {
+					if reply := awaitReply(c); strings.Contains(reply, "-") || resptest.Lost(reply) {
 						t.Fatalf("%s at %s: reply %d is %q, want no error", name, addr, i+1, reply)
 					}
 				}
@@ -94,7 +95,7 @@ func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) 
 func TestGoClient_CallsMayWaitLongerThanTheTimeoutBehindEarlierCalls(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		server := vegadbtest.Start(t)
+		server := vegadbtest.Start(t, withSlowKeys(t))
 		oneConnection := func(r *config.Router) { r.ClusterConnections = 1 }
 		router := inprocess.StartRouter(t, []string{server.Addr()}, oneConnection)
 		for name, addr := range map[string]string{"the node": server.Addr(), "a router": router.Addr()} {
@@ -123,22 +124,22 @@ func TestPipeline_StuckRequestTimesOutWhileLaterOnesAreAnswered(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		oneConnection := func(r *config.Router) { r.ClusterConnections = 1 }
-		router := inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}, oneConnection)
+		router := inprocess.StartRouter(t, []string{vegadbtest.Start(t, withSlowKeys(t)).Addr()}, oneConnection)
 		c := dialRESP3(t, router.Addr())
 		other := dialRESP3(t, router.Addr())
 		stuck := newSlowKey("{a}")
 		defer close(stuck.release)
 
 		// The stuck transaction is sent in a stream, behind a request that is answered.
-		c.conn.Send("EVAL \"return 1\" 1 {a}first\r\nMULTI\r\nINCR {a}n\r\nLRANGE " + stuck.name + " 0 -1\r\nEXEC")
+		c.SendAll(`EVAL "return 1" 1 {a}first`, "MULTI", "INCR {a}n", "LRANGE "+stuck.name+" 0 -1", "EXEC")
 		began := time.Now()
 		for range 4 {
-			c.conn.Receive()
+			c.Receive()
 		}
 		outcome := make(chan string, 1)
-		go func() { outcome <- c.conn.Receive() }()
+		go func() { outcome <- c.Receive() }()
 		for len(outcome) == 0 && time.Since(began) < 3*requestTimeout {
-			other.expect("SET {b}other 1", "OK")
+			other.WantWords("OK", "SET {b}other 1")
 			time.Sleep(100 * time.Millisecond)
 		}
 		took := time.Since(began)
@@ -151,10 +152,10 @@ func TestPipeline_StuckRequestTimesOutWhileLaterOnesAreAnswered(t *testing.T) {
 func TestIdleTimeout_DoesNotCountTheWaitForASlowRead(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := dialRESP3(t, vegadbtest.Start(t).Addr(), "CONFIG SET idle-timeout 2s")
+		c := dialRESP3(t, vegadbtest.Start(t, withSlowKeys(t)).Addr(), "CONFIG SET idle-timeout 2s")
 		key := newSlowKey("")
 		time.AfterFunc(6*time.Second, func() { close(key.release) })
-		c.expect("LLEN "+key.name, "0")
+		c.WantWords("0", "LLEN "+key.name)
 	})
 }
 
@@ -223,18 +224,18 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 			addr, mute := startMutable(t)
 			c := dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr())
 			for line := range strings.SplitSeq(setup, ";") {
-				c.ask(line)
+				c.Words(line)
 			}
 			mute(3 * requestTimeout)
-			c.conn.Send(pop)
-			if reply := c.awaitReply(); !strings.Contains(reply, "first") {
+			c.Send(pop)
+			if reply := awaitReply(c); !strings.Contains(reply, "first") {
 				t.Errorf("got %q, want the element that the first attempt has taken", reply)
 			}
 		})
 	}
 	bubble.Run(t, "Go client", func(t *testing.T) {
 		addr, mute := startMutable(t)
-		dialRESP3(t, addr).expect(list, "2")
+		dialRESP3(t, addr).WantWords("2", list)
 		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
 		mute(3 * requestTimeout)
 		if element, err := db.List("q").PopLeft(t.Context(), client.WithWait()); element != "first" {
@@ -252,16 +253,16 @@ func TestBlockingPop_ReportsAnUnknownOutcomeWhenItsClientStopsWaiting(t *testing
 			router := inprocess.StartRouter(t, []string{addr}).Addr()
 			c := dialRESP3(t, router)
 			admin := dialRESP3(t, router)
-			c.expect("RPUSH q job", "1")
-			id := c.ask("CLIENT ID")
+			c.WantWords("1", "RPUSH q job")
+			id := c.Words("CLIENT ID")
 			mute(time.Hour)
 			began := time.Now()
-			c.conn.Send(pop)
+			c.Send(pop)
 			if name == "CLIENT UNBLOCK" {
 				time.Sleep(wait)
-				admin.expect("CLIENT UNBLOCK "+id, "1")
+				admin.WantWords("1", "CLIENT UNBLOCK "+id)
 			}
-			reply := c.conn.Receive()
+			reply := c.Receive()
 			if took := time.Since(began); !strings.Contains(reply, "may or may not") ||
 				(took-wait).Abs() > time.Second {
 				t.Errorf("got %q after %v, want an unknown outcome after %v", reply, took, wait)
@@ -305,8 +306,8 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 		server := vegadbtest.Start(t).Addr()
 		for _, addr := range []string{server, inprocess.StartRouter(t, []string{server}).Addr()} {
 			subscriber := dialRESP3(t, server)
-			subscriber.conn.Send("SUBSCRIBE news")
-			subscriber.next("subscribe news 1")
+			subscriber.Send("SUBSCRIBE news")
+			subscriber.WantMessages("subscribe news 1")
 
 			deliver := make(chan func(), 1)
 			dial := func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -326,7 +327,7 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 			}
 			(<-deliver)()
 			db.Publish(t.Context(), "news", []byte("third"))
-			subscriber.next("message news second", "message news third")
+			subscriber.WantMessages("message news second", "message news third")
 		}
 	})
 }
@@ -370,21 +371,21 @@ var waysToPublish = []string{
 }
 
 // publish sends commands in one pipeline, with a message in place of $m, and waits for their replies.
-func (c *pushClient) publish(commands, message string) {
-	c.t.Helper()
+func publish(c *resptest.Client, commands, message string) {
+	c.T.Helper()
 	lines := strings.Split(strings.ReplaceAll(commands, "$m", message), ";")
-	c.conn.Send(strings.Join(lines, "\r\n"))
+	c.SendAll(lines...)
 	for _, line := range lines {
-		if reply := c.conn.Receive(); reply[0] == '-' || strings.HasPrefix(reply, "lost") {
-			c.t.Fatalf("%s: got %q, want no error", line, reply)
+		if reply := c.Receive(); reply[0] == '-' || resptest.Lost(reply) {
+			c.T.Fatalf("%s: got %q, want no error", line, reply)
 		}
 	}
 }
 
-func subscribeToNews(t *testing.T, addr string) *pushClient {
+func subscribeToNews(t *testing.T, addr string) *resptest.Client {
 	subscriber := dialRESP3(t, addr)
-	subscriber.conn.Send("SUBSCRIBE news")
-	subscriber.next("subscribe news 1")
+	subscriber.Send("SUBSCRIBE news")
+	subscriber.WantMessages("subscribe news 1")
 	return subscriber
 }
 
@@ -407,23 +408,23 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 		defer router.Close(context.Background())
 		suite.Eventually(t, "the router reaches the cluster", func() bool { return router.State().Ready })
 
-		var subscribers []*pushClient
+		var subscribers []*resptest.Client
 		for _, addr := range cluster.Addrs() {
 			subscribers = append(subscribers, subscribeToNews(t, addr))
 		}
-		overtake := func(c *pushClient, first, second string) {
+		overtake := func(c *resptest.Client, first, second string) {
 			wires.armed.Store(true)
-			c.publish(first, "late")
+			publish(c, first, "late")
 			if wires.armed.Load() {
 				t.Fatalf("%s: no message was delayed, so the order is not tested", first)
 			}
 			time.Sleep(time.Second) // the sender reconnects
-			c.publish(second, "second")
+			publish(c, second, "second")
 			(<-wires.deliver)()
-			c.publish(second, "third")
+			publish(c, second, "third")
 			for _, subscriber := range subscribers {
-				subscriber.until("message news second")
-				if got := subscriber.until("message news third"); len(got) > 0 {
+				subscriber.Until("message news second")
+				if got := subscriber.Until("message news third"); len(got) > 0 {
 					t.Errorf("%s, then %s: got %q after the second message, want the third", first, second, got)
 				}
 			}
@@ -456,8 +457,8 @@ func TestPublish_HealthyClusterDropsNoMessageOfAPipeline(t *testing.T) {
 			}
 		}
 		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
-			dialRESP3(t, addr).publish(strings.Join(pipeline, ";"), "")
-			subscriber.next(want...)
+			publish(dialRESP3(t, addr), strings.Join(pipeline, ";"), "")
+			subscriber.WantMessages(want...)
 		}
 	})
 }

@@ -3,7 +3,6 @@
 package embedded
 
 import (
-	"bufio"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -26,6 +25,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -182,11 +182,7 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 			})
 			other := dial()
 			defer other.Close()
-			other.SetDeadline(time.Now().Add(time.Minute))
-			fmt.Fprint(other, "PING\r\n")
-			if got, err := bufio.NewReader(other).ReadString('\n'); err != nil || got != "+PONG\r\n" {
-				t.Errorf("another client: %q, %v", got, err)
-			}
+			resptest.New(t, other).Want("+PONG", "PING")
 			greedy.SetReadDeadline(time.Now().Add(15 * time.Second))
 			if n, err := io.Copy(io.Discard, greedy); n > 64<<20 {
 				t.Errorf("%d bytes had been held for a client with a limit of 8 MiB (%v)", n, err)

@@ -157,17 +157,17 @@ func TestExec_SortFindsKeysOfOtherPartitionsByPatterns(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 4 })
 		c := dialRESP3(t, cluster.Nodes()[0].Addr())
-		c.expect("RPUSH {a}ids 1 2", "2")
-		c.expect("MSET w_1 9 w_2 8", "OK")
+		c.WantWords("2", "RPUSH {a}ids 1 2")
+		c.WantWords("OK", "MSET w_1 9 w_2 8")
 		for _, test := range []struct{ first, sort, want string }{
 			{"INCR {a}n", "SORT {a}ids BY w_* STORE {a}to", "1 2"},
 			{"GET {a}n", "SORT_RO {a}ids GET w_*", "1 9 8"},
 			{"LINDEX {a}to 0", "SORT {a}ids BY {a}w_*", "2 1 2"},
 		} {
-			c.expect("MULTI", "OK")
-			c.expect(test.first, "QUEUED")
-			c.expect(test.sort, "QUEUED")
-			c.expect("EXEC", test.want)
+			c.WantWords("OK", "MULTI")
+			c.WantWords("QUEUED", test.first)
+			c.WantWords("QUEUED", test.sort)
+			c.WantWords(test.want, "EXEC")
 		}
 	})
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -62,11 +63,11 @@ func (c usersCluster) must(err error) {
 }
 
 // talk sends commands on a new connection. Each is followed by the beginning of its reply.
-func (c usersCluster) talk(addr string, dialogue ...string) *plainClient {
+func (c usersCluster) talk(addr string, dialogue ...string) *resptest.Client {
 	c.t.Helper()
-	conn := dialPlain(c.t, addr)
+	conn := resptest.Dial(c.t, addr)
 	for pair := range slices.Chunk(dialogue, 2) {
-		if reply, _ := conn.ask(pair[0]); !strings.HasPrefix(reply, pair[1]) {
+		if reply := conn.Do(pair[0]); !strings.HasPrefix(reply, pair[1]) && !resptest.Match(reply, pair[1]+"...") {
 			c.t.Errorf("%s: %q, want %s", pair[0], reply, pair[1])
 		}
 	}
@@ -198,7 +199,7 @@ func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
 		guest := c.talk(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
 
 		c.start(0)
-		if rest, err := io.ReadAll(guest.in); err != nil {
+		if rest, err := io.ReadAll(guest); err != nil {
 			t.Errorf("the connection of the guest stays: %q, %v", rest, err)
 		}
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })

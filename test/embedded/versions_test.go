@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -35,10 +37,9 @@ func startMixedCluster(t *testing.T) (cluster *vegadb.DevCluster, upgrade func()
 		upgraded.Store(true)
 		restartNode(t, cluster, 0)
 		for _, addr := range cluster.Addrs() {
-			c := dialPlain(t, addr)
+			c := resptest.Dial(t, addr)
 			suite.Eventually(t, "the new option is accepted", func() bool {
-				reply, _ := c.ask("JSON.MERGE probe $ 1 FORMAT JSON")
-				return reply == "+OK"
+				return resptest.Match(c.Do("JSON.MERGE probe $ 1 FORMAT JSON"), "+OK")
 			})
 		}
 	}
@@ -58,14 +59,10 @@ func restartNode(t *testing.T, cluster *vegadb.DevCluster, i int) {
 }
 
 // expectEach sends commands, each followed by a part of its reply.
-func (c *plainClient) expectEach(commandsAndReplies ...string) {
-	c.t.Helper()
-	for i := 0; i < len(commandsAndReplies); i += 2 {
-		command := commandsAndReplies[i]
-		want := commandsAndReplies[i+1]
-		if reply, elements := c.ask(command); !strings.Contains(fmt.Sprint(reply, elements), want) {
-			c.t.Errorf("%s has the reply %q %q, want %q", command, reply, elements, want)
-		}
+func expectEach(c *resptest.Client, commandsAndReplies ...string) {
+	c.T.Helper()
+	for pair := range slices.Chunk(commandsAndReplies, 2) {
+		c.Want(resptest.Contains(pair[1]), pair[0])
 	}
 }
 
@@ -78,7 +75,7 @@ func TestUpgrade_NewCommandsAreRefusedEverywhereUntilTheLastNodeIsUpgraded(t *te
 		// node1 only pretends to be old, so it names the wrong nodes. It may lead the key of a request.
 		const anyAdvice = " needs cluster version 2: upgrade node"
 		for _, addr := range cluster.Addrs()[1:] {
-			dialPlain(t, addr).expectEach(
+			expectEach(resptest.Dial(t, addr),
 				"RESTORE-ASKING k 0 payload", "-ERR "+newCommand,
 				"JSON.MERGE k $ 1 FORMAT JSON", "-ERR "+newOption,
 				"JSON.MERGE k $ 1 nonsense", "wrong number of arguments",
@@ -94,7 +91,7 @@ func TestUpgrade_NewCommandsAreRefusedEverywhereUntilTheLastNodeIsUpgraded(t *te
 			)
 		}
 		for _, addr := range cluster.RedisClusterAddrs()[1:] {
-			dialPlain(t, addr).expectEach("RESTORE-ASKING k 0 payload", "-ERR "+newCommand)
+			expectEach(resptest.Dial(t, addr), "RESTORE-ASKING k 0 payload", "-ERR "+newCommand)
 		}
 		db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Dial: bubble.Dialer(t)})
 		if err != nil {
@@ -107,23 +104,11 @@ func TestUpgrade_NewCommandsAreRefusedEverywhereUntilTheLastNodeIsUpgraded(t *te
 		}
 
 		upgrade()
-		c := dialPlain(t, cluster.Addrs()[1])
-		c.expectEach("SET source text", "+OK")
-		payload, err := db.DoRaw(t.Context(), bytes.Fields([]byte("DUMP source")), false, 2)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, dumped, _ := strings.Cut(strings.TrimSuffix(string(payload), "\r\n"), "\r\n")
-		c.expectEach("RESTORE-ASKING k 0 "+quoteBytes(dumped), "+OK", "GET k", "text")
+		c := resptest.Dial(t, cluster.Addrs()[1])
+		expectEach(c, "SET source text", "+OK")
+		c.Want("+OK", "RESTORE-ASKING k 0", c.Words("DUMP source"))
+		c.Want("text", "GET k")
 	})
-}
-
-func quoteBytes(s string) string {
-	quoted := `"`
-	for i := range len(s) {
-		quoted += fmt.Sprintf(`\x%02x`, s[i])
-	}
-	return quoted + `"`
 }
 
 // The keys a and b are in different partitions, so the second script needs two-phase commit.
@@ -139,10 +124,10 @@ func TestUpgrade_FixAppliesOnlyToLaterEntriesOnAllReplicas(t *testing.T) {
 			`EVAL "redis.call('MSET', 'a', 1, 'b', 1) ` + increment + `" 1 %s`,
 		}
 		overflow := func(prefix, want string) {
-			c := dialPlain(t, cluster.Addrs()[1])
+			c := resptest.Dial(t, cluster.Addrs()[1])
 			for i, write := range writes {
 				key := prefix + strconv.Itoa(i)
-				c.expectEach("JSON.SET "+key+" $ "+largest, "+OK", fmt.Sprintf(write, key), want)
+				expectEach(c, "JSON.SET "+key+" $ "+largest, "+OK", fmt.Sprintf(write, key), want)
 			}
 		}
 		overflow("old", overflowed)
@@ -151,10 +136,10 @@ func TestUpgrade_FixAppliesOnlyToLaterEntriesOnAllReplicas(t *testing.T) {
 
 		for i := range cluster.Nodes() {
 			restartNode(t, cluster, i) // it replays entries of both versions
-			c := dialPlain(t, cluster.Addrs()[i])
-			c.expectEach("VEGA CONSISTENCY LOCAL", "+OK")
+			c := resptest.Dial(t, cluster.Addrs()[i])
+			expectEach(c, "VEGA CONSISTENCY LOCAL", "+OK")
 			for n := range writes {
-				c.expectEach(fmt.Sprint("JSON.GET old", n), overflowed, fmt.Sprint("JSON.GET new", n), largest)
+				expectEach(c, fmt.Sprint("JSON.GET old", n), overflowed, fmt.Sprint("JSON.GET new", n), largest)
 			}
 		}
 	})

@@ -14,30 +14,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // expectCounts sends WAIT or WAITAOF, and compares its numbers. It returns how long the reply took.
-func (c *plainClient) expectCounts(command, want string) time.Duration {
-	c.t.Helper()
+func expectCounts(c *resptest.Client, command, want string) time.Duration {
+	c.T.Helper()
 	start := time.Now()
-	got, elements := c.ask(command)
-	if elements != nil {
-		got = strings.Join(elements, " ")
-	}
-	if got = strings.ReplaceAll(got, ":", ""); got != want {
-		c.t.Errorf("%s = %q, want %q", command, got, want)
-	}
+	c.WantWords(want, command)
 	return time.Since(start)
 }
 
-func (c *plainClient) set(key string) {
-	c.t.Helper()
-	suite.Eventually(c.t, "SET "+key, func() bool {
-		reply, _ := c.ask("SET " + key + " 1")
-		return reply == "+OK"
-	})
+// setEventually repeats a write until it succeeds.
+func setEventually(c *resptest.Client, key string) {
+	c.T.Helper()
+	suite.Eventually(c.T, "SET "+key, func() bool { return resptest.Match(c.Do("SET", key, 1), "+OK") })
 }
 
 func TestWait_CountsTheReplicasThatHaveTheWrites(t *testing.T) {
@@ -47,37 +40,35 @@ func TestWait_CountsTheReplicasThatHaveTheWrites(t *testing.T) {
 		addrs := []string{
 			cluster.Addrs()[0], cluster.Addrs()[1], inprocess.StartRouter(t, cluster.Addrs()).Addr(),
 		}
-		var clients []*plainClient
+		var clients []*resptest.Client
 		for _, addr := range addrs {
-			c := dialPlain(t, addr)
+			c := resptest.Dial(t, addr)
 			clients = append(clients, c)
-			c.set("a")
-			c.set("b")
-			c.expectCounts("WAIT 2 0", "2")
-			c.expectCounts("WAITAOF 1 2 0", "1 2")
-			if took := c.expectCounts("WAIT 3 700", "2"); took < 700*time.Millisecond {
+			setEventually(c, "a")
+			setEventually(c, "b")
+			expectCounts(c, "WAIT 2 0", "2")
+			expectCounts(c, "WAITAOF 1 2 0", "1 2")
+			if took := expectCounts(c, "WAIT 3 700", "2"); took < 700*time.Millisecond {
 				t.Errorf("WAIT for too many replicas returned after %v, before its timeout", took)
 			}
 		}
-		dialPlain(t, cluster.RedisClusterAddrs()[0]).expectCounts("WAIT 2 0", "2")
+		expectCounts(resptest.Dial(t, cluster.RedisClusterAddrs()[0]), "WAIT 2 0", "2")
 
 		// The node leads a partition, so this is also a failover between a write and its WAIT.
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
 		for _, c := range clients {
-			c.expectCounts("WAITAOF 1 1 0", "1 1")
-			c.set("c")
-			c.expectCounts("WAIT 2 1000", "1")
-			c.expectCounts("WAITAOF 1 2 1000", "1 1")
+			expectCounts(c, "WAITAOF 1 1 0", "1 1")
+			setEventually(c, "c")
+			expectCounts(c, "WAIT 2 1000", "1")
+			expectCounts(c, "WAITAOF 1 2 1000", "1 1")
 		}
-		fmt.Fprint(clients[0], "WAIT 2 0\r\n")
+		clients[0].Send("WAIT 2 0")
 		if _, err := cluster.Restart(2); err != nil {
 			t.Fatal(err)
 		}
-		if reply, err := clients[0].in.ReadString('\n'); reply != ":2\r\n" {
-			t.Errorf("after the replica has returned, WAIT without a timeout = %q, %v, want 2", reply, err)
-		}
+		clients[0].WantNext(2)
 	})
 }
 
@@ -105,13 +96,13 @@ func TestWait_IgnoresPartitionsWithoutWritesOfTheConnection(t *testing.T) {
 		if err := cluster.Stop(t.Context(), 3); err != nil {
 			t.Fatal(err)
 		}
-		c := dialPlain(t, addr)
-		c.set(keys[false])
-		c.ask("GET " + keys[true])
-		c.expectCounts("WAIT 2 5000", "2")
-		c.set(keys[true])
-		c.set(keys[false])
-		c.expectCounts("WAIT 2 1000", "1")
+		c := resptest.Dial(t, addr)
+		setEventually(c, keys[false])
+		c.Words("GET " + keys[true])
+		expectCounts(c, "WAIT 2 5000", "2")
+		setEventually(c, keys[true])
+		setEventually(c, keys[false])
+		expectCounts(c, "WAIT 2 1000", "1")
 	})
 }
 
@@ -120,15 +111,15 @@ func TestWait_FollowsASplitAfterTheWrite(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		g := &growing{t, cluster, inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})}
-		c := dialPlain(t, cluster.Addrs()[0])
-		c.set("a") // in the upper half of the slots
+		c := resptest.Dial(t, cluster.Addrs()[0])
+		setEventually(c, "a") // in the upper half of the slots
 		g.admin(`{"op":"split","partition":0,"force":true}`)
 		suite.Eventually(t, "the split has happened", func() bool {
-			c.expectCounts("WAITAOF 1 2 0", "1 2")
+			expectCounts(c, "WAITAOF 1 2 0", "1 2")
 			st := g.status()
 			return len(st.Partitions) == 2 && st.Partitions[1].Keys == 1
 		})
-		c.expectCounts("WAITAOF 1 2 0", "1 2")
+		expectCounts(c, "WAITAOF 1 2 0", "1 2")
 	})
 }
 
@@ -138,7 +129,7 @@ func TestWait_BlocksLikeOtherCommands(t *testing.T) {
 		for name, node := range map[string]*vegadb.Node{
 			"standalone": vegadbtest.Start(t), "Raft": vegadbtest.StartCluster(t, 1).Nodes()[0],
 		} {
-			c := dialPlain(t, node.Addr())
+			c := resptest.Dial(t, node.Addr())
 			other := redisClient(t, node)
 			awaitBlocked := func(n int) {
 				suite.EventuallySucceeds(t, func() error {
@@ -149,23 +140,23 @@ func TestWait_BlocksLikeOtherCommands(t *testing.T) {
 					return nil
 				})
 			}
-			c.set("a")
-			c.expectCounts("WAIT 1 10", "0")
-			c.expectCounts(`EVAL "return redis.call('WAIT', 1, 0)" 0`, "0")
-			c.expectEach("MULTI", "OK", "WAIT 1 0", "QUEUED")
-			c.expectCounts("EXEC", "0")
+			setEventually(c, "a")
+			expectCounts(c, "WAIT 1 10", "0")
+			expectCounts(c, `EVAL "return redis.call('WAIT', 1, 0)" 0`, "0")
+			expectEach(c, "MULTI", "OK", "WAIT 1 0", "QUEUED")
+			expectCounts(c, "EXEC", "0")
 
-			id, _ := c.ask("CLIENT ID")
+			id := c.Int("CLIENT ID")
 			for reason, want := range map[string]string{"TIMEOUT": ":0", "ERROR": "-UNBLOCKED"} {
-				fmt.Fprint(c, "WAIT 1 0\r\n")
+				c.Send("WAIT 1 0")
 				awaitBlocked(1)
-				other.Do(t.Context(), "CLIENT", "UNBLOCK", id[1:], reason)
-				if reply, _ := c.in.ReadString('\n'); !strings.HasPrefix(reply, want) {
+				other.Do(t.Context(), "CLIENT", "UNBLOCK", id, reason)
+				if reply := c.Receive(); !strings.HasPrefix(reply, want) {
 					t.Errorf("%s: after CLIENT UNBLOCK %s, WAIT = %q, want %s", name, reason, reply, want)
 				}
 			}
 
-			fmt.Fprint(c, "WAIT 1 0\r\n")
+			c.Send("WAIT 1 0")
 			awaitBlocked(1)
 			c.Close()
 			awaitBlocked(0)
@@ -177,14 +168,14 @@ func TestWait_CountsTheFirstPeerOnlyWhenItHasTheWrite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 1, func(c *vegadb.Config) { c.Partitions = 1 })
-		c := dialPlain(t, cluster.Addrs()[0])
-		c.set("a")
-		c.expectCounts("WAITAOF 1 1 100", "1 0")
+		c := resptest.Dial(t, cluster.Addrs()[0])
+		setEventually(c, "a")
+		expectCounts(c, "WAITAOF 1 1 100", "1 0")
 		peer, err := cluster.Add()
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.expectCounts("WAITAOF 1 1 0", "1 1")
+		expectCounts(c, "WAITAOF 1 1 0", "1 1")
 		if keys := peer.Facts().Node.Keys; keys != 1 {
 			t.Errorf("WAITAOF has counted a replica with %d keys, want 1", keys)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -34,8 +35,8 @@ func everyPort(t *testing.T) map[string]string {
 
 var blockedField = regexp.MustCompile(`blocked_clients:(\d+)`)
 
-func (c *pushClient) blockedClients() string {
-	return blockedField.FindStringSubmatch(c.ask("INFO clients"))[1]
+func blockedClients(c *resptest.Client) string {
+	return blockedField.FindStringSubmatch(c.Words("INFO clients"))[1]
 }
 
 func TestBlockedClients_CountsEachClientOnce(t *testing.T) {
@@ -45,17 +46,17 @@ func TestBlockedClients_CountsEachClientOnce(t *testing.T) {
 			bubble.Step(t, name, func(t *testing.T) {
 				waiting := dialRESP3(t, addr)
 				other := dialRESP3(t, addr)
-				waiting.conn.Send("BLPOP q 0")
-				soon(t, "1", other.blockedClients)
+				waiting.Send("BLPOP q 0")
+				awaitBlockedClients(t, other, "1")
 				for range 20 { // each gives the waiting request time to reach the leader
-					other.expect("SET unrelated 1", "OK")
-					if n := other.blockedClients(); n != "1" {
+					other.WantWords("OK", "SET unrelated 1")
+					if n := blockedClients(other); n != "1" {
 						t.Fatalf("blocked_clients:%s", n)
 					}
 				}
-				other.expect("RPUSH q x", "1")
-				waiting.next("q x")
-				soon(t, "0", other.blockedClients)
+				other.WantWords("1", "RPUSH q x")
+				waiting.WantMessages("q x")
+				awaitBlockedClients(t, other, "0")
 			})
 		}
 	})
@@ -69,15 +70,15 @@ func TestBZPopMin_GetsNoReplyAfterTheClientHasClosedItsSide(t *testing.T) {
 			bubble.Step(t, name, func(t *testing.T) {
 				worker := dialRESP3(t, addr)
 				other := dialRESP3(t, addr)
-				worker.conn.Send("BZPOPMIN jobs 0\r\nSET later 1")
-				soon(t, "1", other.blockedClients)
-				worker.conn.Conn.(interface{ CloseWrite() error }).CloseWrite()
-				if rest, err := io.ReadAll(worker.conn.Conn); len(rest) > 0 || err != nil {
+				worker.SendAll("BZPOPMIN jobs 0", "SET later 1")
+				awaitBlockedClients(t, other, "1")
+				worker.Conn.(interface{ CloseWrite() error }).CloseWrite()
+				if rest, err := io.ReadAll(worker); len(rest) > 0 || err != nil {
 					t.Errorf("the client reads %q, %v", rest, err)
 				}
-				other.expect("ZADD jobs 1 job", "1")
-				other.expect("ZREM jobs job", "1")
-				other.expect("EXISTS later", "0")
+				other.WantWords("1", "ZADD jobs 1 job")
+				other.WantWords("1", "ZREM jobs job")
+				other.WantWords("0", "EXISTS later")
 			})
 		}
 	})
@@ -92,12 +93,12 @@ func TestWatch_NoticesAKeyThatWasCreatedAndDeleted(t *testing.T) {
 				other := dialRESP3(t, addr)
 				for _, queued := range []string{"SET {w}result 1", `EVAL "return redis.status_reply('OK')" 1 {w}result`} {
 					for changed, want := range map[string]string{"{w}watched": "nil", "{w}unwatched": "OK"} {
-						c.expect("WATCH {w}watched", "OK")
-						other.expect("SET "+changed+" 1", "OK")
-						other.expect("DEL "+changed, "1")
-						c.expect("MULTI", "OK")
-						c.expect(queued, "QUEUED")
-						c.expect("EXEC", want)
+						c.WantWords("OK", "WATCH {w}watched")
+						other.WantWords("OK", "SET "+changed+" 1")
+						other.WantWords("1", "DEL "+changed)
+						c.WantWords("OK", "MULTI")
+						c.WantWords("QUEUED", queued)
+						c.WantWords(want, "EXEC")
 					}
 				}
 			})
@@ -111,7 +112,7 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
-			return dialRESP3(t, addr).ask("EXISTS q") == "0"
+			return dialRESP3(t, addr).Words("EXISTS q") == "0"
 		})
 		addr := cluster.Nodes()[leader].Addr()
 		pusher := dialRESP3(t, addr)
@@ -130,13 +131,18 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 		answered := make(chan error)
 		go func() { answered <- rawclient.Of(otherNode).Forward(ctx, 0, &await, &reply) }()
 		time.Sleep(50 * time.Millisecond) // simulated: it has its place
-		pusher.expect("RPUSH q a b", "2")
+		pusher.WantWords("2", "RPUSH q a b")
 		if err := <-answered; err != nil || reply.Status != wire.OK {
 			t.Fatalf("the waiting request ended with the error %v and the status %v, want OK", err, reply.Status)
 		}
-		second.expect("BLPOP q 0", "q a")
-		third.conn.Send("BLPOP q 0")
+		second.WantWords("q a", "BLPOP q 0")
+		third.Send("BLPOP q 0")
 		time.Sleep(time.Millisecond) // simulated
-		pusher.expect("LLEN q", "1")
+		pusher.WantWords("1", "LLEN q")
 	})
+}
+
+func awaitBlockedClients(t *testing.T, c *resptest.Client, want string) {
+	t.Helper()
+	soon(t, want, func() string { return blockedClients(c) })
 }

@@ -16,7 +16,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -24,6 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -86,22 +86,21 @@ func (m *measured) check(what string) {
 }
 
 // send opens a connection and sends requests. The server may close it at any time.
-func (m *measured) send(requests ...[]string) net.Conn {
+func (m *measured) send(requests ...[]string) *resptest.Client {
 	conn, err := net.Dial("tcp", m.addr)
 	if err != nil {
 		m.t.Error(err)
 		conn, _ = net.Pipe()
 	}
-	conn.SetDeadline(time.Now().Add(time.Minute))
-	out := bufio.NewWriter(conn)
+	c := resptest.New(m.t, conn)
+	out := bufio.NewWriter(c)
 	for _, words := range requests {
-		fmt.Fprintf(out, "*%d\r\n", len(words))
-		for _, word := range words {
-			fmt.Fprintf(out, "$%d\r\n%s\r\n", len(word), word)
+		if _, err := out.WriteString(resptest.Command(words)); err != nil {
+			break
 		}
 	}
 	out.Flush()
-	return conn
+	return c
 }
 
 // run executes requests on a new connection, and returns how many replies were not errors.
@@ -185,14 +184,14 @@ func TestMemory_StaysBelowTheFormulaForEveryScriptFunction(t *testing.T) {
 	m := startMeasured(t, 1)
 	conn := m.send([]string{"EVAL", listFunctions, "0"})
 	defer conn.Close()
-	names, err := resp.NewReplyReader(conn).ReadValue()
-	if err != nil || len(names.Elements) < 100 {
-		t.Fatalf("%d functions, %v", len(names.Elements), err)
+	names := resptest.Strings(conn.Receive())
+	if len(names) < 100 {
+		t.Fatalf("got the functions %q, want at least 100", names)
 	}
-	for _, name := range names.Elements {
+	for _, name := range names {
 		for _, arguments := range scriptArguments {
-			m.run([]string{"EVAL", callFunction(string(name.Bulk), arguments, *lasting > 0), "0"})
-			m.check(fmt.Sprintf("%s(%s)", name.Bulk, arguments))
+			m.run([]string{"EVAL", callFunction(name, arguments, *lasting > 0), "0"})
+			m.check(fmt.Sprintf("%s(%s)", name, arguments))
 		}
 	}
 }

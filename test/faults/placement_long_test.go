@@ -53,7 +53,7 @@ func ledBy(nodes int) func(*wire.ClusterStatus) error {
 }
 
 // apart is a script that counts two keys up. a and b are in different partitions.
-const apart = "EVAL \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 @:a @:b\r\n"
+const apart = "EVAL \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 @:a @:b"
 
 func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	t.Parallel()
@@ -98,7 +98,7 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
-	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, ":%d")
+	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, false)
 	if c.PartitionOf(k.name+":a") == c.PartitionOf(k.name+":b") {
 		t.Fatal("the keys are in one partition")
 	}

@@ -3,11 +3,9 @@
 package faults
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // startRouter starts a router in front of a cluster.
@@ -97,11 +96,12 @@ func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing
 	var counters []*counter
 	for i := range 4 {
 		addr := routers[i%2].Addr()
-		counters = append(counters, nativeCounter(t, addr, i), redisCounter(t, addr, i, "INCR @\r\n", ":%d"))
+		counters = append(counters, nativeCounter(t, addr, i), redisCounter(t, addr, i, "INCR @", false))
 		if i < 2 {
 			counters = append(counters, transactionCounter(t, addr, i), transactionCounter(t, c.Nodes()[i].Addr, 10+i))
-			counters = append(counters, redisCounter(t, addr, 10+i, "EVAL \"return redis.call('incr', KEYS[1])\" 1 @\r\n", ":%d"),
-				redisCounter(t, addr, 20+i, "MULTI\r\nINCR @\r\nEXEC\r\n", "+OK", "+QUEUED", "*1", ":%d"))
+			counters = append(counters,
+				redisCounter(t, addr, 10+i, "EVAL \"return redis.call('incr', KEYS[1])\" 1 @", false),
+				redisCounter(t, addr, 20+i, "INCR @", true))
 		}
 	}
 	stop := countUp(t, counters)
@@ -177,29 +177,23 @@ func nativeCounter(t *testing.T, addr string, i int) *counter {
 	}}
 }
 
-// redisCounter counts with a request in which @ stands for the key. replies are the lines of its reply, with %d for the new value.
-func redisCounter(t *testing.T, addr string, i int, request string, replies ...string) *counter {
+// redisCounter counts with a command in which @ stands for the key, and whose reply is the new value. If multi is
+// set, the command runs in a transaction.
+func redisCounter(t *testing.T, addr string, i int, command string, multi bool) *counter {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	in := bufio.NewReader(conn)
+	c := resptest.Dial(t, addr)
+	c.Timeout = 2 * waitLimit
 	name := fmt.Sprintf("redis-%d", i)
-	return &counter{name: name, next: func(want int64) error {
-		conn.SetDeadline(time.Now().Add(2 * waitLimit))
-		if _, err := fmt.Fprint(conn, strings.ReplaceAll(request, "@", name)); err != nil {
-			return err
+	command = strings.ReplaceAll(command, "@", name)
+	return &counter{name: name, next: func(value int64) error {
+		lines := []string{command}
+		want := []any{value}
+		if multi {
+			lines = []string{"MULTI", command, "EXEC"}
+			want = []any{"+OK", "+QUEUED", want}
 		}
-		for _, reply := range replies {
-			got, err := in.ReadString('\n')
-			if err != nil {
-				return err
-			}
-			if line := strings.Replace(reply, "%d", strconv.FormatInt(want, 10), 1); got != line+"\r\n" {
-				return fmt.Errorf("reply %q, want %q", got, line)
-			}
+		if got := c.DoAll(lines...); !resptest.Match(got, want...) {
+			return fmt.Errorf("%q returned %q, want %v", lines, got, want)
 		}
 		return nil
 	}}

@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"regexp"
 	"strings"
 	"sync"
@@ -17,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -73,7 +72,8 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 		addr := startRouter(t, c).Addr()
 		clients.Go(func() {
 			r := rand.New(rand.NewPCG(seed, uint64(i)))
-			conn := dialRESP(t, addr)
+			conn := resptest.Dial(t, addr)
+			conn.Timeout = 2 * waitLimit
 			for {
 				select {
 				case <-stop:
@@ -81,7 +81,7 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 				default:
 				}
 				tag := r.IntN(4)
-				switch reply := conn.do("EVAL", randomScript(r, tag), "1", fmt.Sprintf("{%d}0", tag)); {
+				switch reply := conn.Do("EVAL", randomScript(r, tag), "1", fmt.Sprintf("{%d}0", tag)); {
 				case reply == ":1\r\n":
 					executed.Add(1)
 				case !strings.HasPrefix(reply, "-"):
@@ -135,16 +135,20 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 
 // contentHash returns a hash of all keys with their expiry, as this node has them.
 func contentHash(t *testing.T, addr string) string {
-	conn := dialRESP(t, addr)
+	conn := resptest.Dial(t, addr)
+	conn.Timeout = 2 * waitLimit
 	defer conn.Close()
-	conn.do("READONLY")
-	conn.do("VEGA", "CONSISTENCY", "local")
+	conn.Do("READONLY")
+	conn.Do("VEGA", "CONSISTENCY", "local")
 	h := sha256.New()
 	for tag := range 4 {
 		for i := range scriptKeys {
 			key := fmt.Sprintf("{%d}%d", tag, i)
 			for _, command := range []string{"DUMP", "PEXPIRETIME"} {
-				reply := conn.do(command, key)
+				reply := conn.Do(command, key)
+				if resptest.Lost(reply) {
+					t.Errorf("%s %s: %s", command, key, reply)
+				}
 				if strings.HasPrefix(reply, "-") {
 					return reply
 				}
@@ -153,49 +157,4 @@ func contentHash(t *testing.T, addr string) string {
 		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
-}
-
-// respConn is a connection to a RESP port.
-type respConn struct {
-	net.Conn
-	t *testing.T
-}
-
-func dialRESP(t *testing.T, addr string) respConn {
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return respConn{conn, t}
-}
-
-// do returns the whole reply to a command: a line, or a string.
-func (c respConn) do(args ...string) string {
-	request := fmt.Sprintf("*%d\r\n", len(args))
-	for _, arg := range args {
-		request += fmt.Sprintf("$%d\r\n%s\r\n", len(arg), arg)
-	}
-	c.SetDeadline(time.Now().Add(2 * waitLimit))
-	_, err := c.Write([]byte(request))
-	var reply []byte
-	buf := make([]byte, 64<<10)
-	for err == nil && !complete(reply) {
-		var n int
-		n, err = c.Read(buf)
-		reply = append(reply, buf[:n]...)
-	}
-	if err != nil {
-		c.t.Errorf("reading the reply to %.40q failed: %v", args, err)
-	}
-	return string(reply)
-}
-
-func complete(reply []byte) bool {
-	line, rest, found := strings.Cut(string(reply), "\r\n")
-	if !found || line[0] != '$' {
-		return found
-	}
-	n, _ := resp.ParseInt([]byte(line[1:]))
-	return n < 0 || int64(len(rest)) >= n+2
 }

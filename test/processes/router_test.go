@@ -5,9 +5,7 @@ package processes
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os/exec"
 	"regexp"
@@ -17,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // The built program as people run it: it starts before the cluster, answers, reloads and
@@ -50,26 +49,16 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 			t.Fatalf("not ready: %s", stderr.String())
 		}
 	}
-	conn, err := net.Dial("tcp", data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(waitLimit))
-	in := bufio.NewReader(conn)
-	fmt.Fprintf(conn, "SET k v\r\nSTRLEN k\r\n")
-	for _, want := range []string{"+OK\r\n", ":1\r\n"} {
-		if got, err := in.ReadString('\n'); err != nil || got != want {
-			t.Errorf("%q, %v; want %q", got, err, want)
-		}
-	}
+	c := resptest.Dial(t, data)
+	c.Want("+OK", "SET k v")
+	c.Want(1, "STRLEN k")
 	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if rest, err := io.ReadAll(in); err != nil || len(rest) > 0 {
+	if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {
 		t.Errorf("%q, %v; want the end", rest, err)
 	}
 	select {

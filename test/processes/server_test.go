@@ -22,6 +22,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // These tests run the built program as people do: what it prints, how it ends,
@@ -88,20 +89,13 @@ func (p *process) stop(t *testing.T, sig os.Signal) error {
 	}
 }
 
-// ask sends one RESP command and returns the first line of the reply.
+// ask sends one RESP command and returns the reply.
 func ask(t *testing.T, addr string, args ...string) string {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, time.Minute)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(time.Minute))
-	fmt.Fprintf(conn, "*%d\r\n", len(args))
-	for _, a := range args {
-		fmt.Fprintf(conn, "$%d\r\n%s\r\n", len(a), a)
-	}
-	reply, err := bufio.NewReader(conn).ReadString('\n')
+	c := resptest.Dial(t, addr)
+	defer c.Close()
+	c.Send(args)
+	reply, err := c.TryReceive()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"reflect"
 	"regexp"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -95,8 +95,7 @@ var refusal = regexp.MustCompile("is not supported by VegaDB|not allowed from sc
 
 type connection struct {
 	t      *testing.T
-	conn   net.Conn
-	reader *resp.ReplyReader
+	client *resptest.Client
 
 	cursor  string  // of the last reply that had one
 	refused bool    // a reply said that something is not supported
@@ -104,12 +103,7 @@ type connection struct {
 }
 
 func connect(t *testing.T) *connection {
-	conn, err := net.Dial("tcp", vegadbtest.Start(t).Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return &connection{conn: conn, reader: resp.NewReplyReader(conn)}
+	return &connection{client: resptest.Dial(t, vegadbtest.Start(t).Addr())}
 }
 
 func hasCursor(command []string) bool {
@@ -119,18 +113,11 @@ func hasCursor(command []string) bool {
 
 // send sends commands as one pipeline, and returns the last reply.
 func (c *connection) send(commands ...[]string) (reply any) {
-	var w resp.Writer
-	for _, command := range commands {
-		w.Strings(command)
-	}
-	c.conn.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := c.conn.Write(w.Buf); err != nil {
-		c.t.Fatal(err)
-	}
-	for _, command := range commands {
-		v, err := c.reader.ReadValue()
-		if err != nil {
-			c.t.Fatalf("%q: %v", command, err)
+	replies := c.client.Pipeline(commands)
+	for i, command := range commands {
+		v, _ := resp.ParseValue([]byte(replies[i])) // errors are compared like other replies
+		if resptest.Lost(replies[i]) {
+			c.t.Fatalf("%q: %s", command, replies[i])
 		}
 		if hasCursor(command) && len(v.Elements) == 2 {
 			c.cursor = fmt.Sprint(v.Elements[1].N)

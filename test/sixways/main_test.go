@@ -1,11 +1,12 @@
 package sixways
 
 import (
-	"runtime/debug"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
+	suite.CollectLessOften()
 	m.Run()
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // aspect is one thing that is compared.
@@ -34,33 +34,33 @@ func isMarker(key string) bool { return key == marker }
 // observer collects what the commands of one connection cause.
 type observer struct {
 	t        *testing.T
-	control  *realredis.Conn // at the leader
-	proxy    *realredis.Conn // at the client port, which counts the calls of its clients; may be nil
-	listener *realredis.Conn // gets keyspace events and the invalidations of all keys
-	redirect *realredis.Conn // gets the invalidations of the keys that the client has read
+	control  *resptest.Client // at the leader
+	proxy    *resptest.Client // at the client port, which counts the calls of its clients; may be nil
+	listener *resptest.Client // gets keyspace events and the invalidations of all keys
+	redirect *resptest.Client // gets the invalidations of the keys that the client has read
 }
 
-func newObserver(t *testing.T, s server, client *realredis.Conn) *observer {
+func newObserver(t *testing.T, s server, client *resptest.Client) *observer {
 	o := &observer{
 		t:        t,
-		control:  realredis.Dial(t, s.leader),
-		listener: realredis.Dial(t, s.addr, "HELLO 3"),
-		redirect: realredis.Dial(t, s.addr, "HELLO 3"),
+		control:  resptest.Dial(t, s.leader),
+		listener: resptest.Dial(t, s.addr, "HELLO 3"),
+		redirect: resptest.Dial(t, s.addr, "HELLO 3"),
 	}
 	if s.addr != s.leader {
-		o.proxy = realredis.Dial(t, s.addr)
+		o.proxy = resptest.Dial(t, s.addr)
 	}
 	o.expectOK(client, "CONFIG SET notify-keyspace-events EAmnocT")
 	o.expectOK(o.listener, "CLIENT TRACKING ON BCAST")
 	o.listener.Do("PSUBSCRIBE", "__*keyevent@0__:*")
 	o.expectOK(o.redirect, "CLIENT TRACKING ON BCAST PREFIX "+marker)
-	id := realredis.Words(o.redirect.Do("CLIENT", "ID"))[0]
+	id := resptest.Strings(o.redirect.Do("CLIENT", "ID"))[0]
 	o.expectOK(client, "CLIENT TRACKING ON REDIRECT "+id)
 	return o
 }
 
-func (o *observer) expectOK(conn *realredis.Conn, line string) {
-	if got := conn.Do(strings.Fields(line)...); got != "+OK\r\n" {
+func (o *observer) expectOK(conn *resptest.Client, line string) {
+	if got := conn.Do(strings.Fields(line)); got != "+OK\r\n" {
 		o.t.Fatalf("%s = %q, want OK", line, got)
 	}
 }
@@ -83,10 +83,10 @@ func (o *observer) collect() outcome {
 }
 
 // readPushes returns the events in their order and the set of invalidated keys, up to the marker.
-func (o *observer) readPushes(conn *realredis.Conn, awaitEvent bool) (published, invalidated []string) {
+func (o *observer) readPushes(conn *resptest.Client, awaitEvent bool) (published, invalidated []string) {
 	for awaitInvalidation := true; awaitInvalidation || awaitEvent; {
 		push := conn.Receive()
-		switch words := realredis.Words(push); {
+		switch words := resptest.Strings(push); {
 		case len(words) == 4 && words[0] == "pmessage":
 			event := strings.TrimPrefix(words[2], "__keyevent@0__:")
 			if words[3] != marker {

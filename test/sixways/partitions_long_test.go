@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -36,7 +36,7 @@ func startPartitioned(t *testing.T, now time.Time) server {
 
 // replies is run without an observer.
 func replies(t *testing.T, w way, s server, steps []step) []outcome {
-	conn := realredis.Dial(t, s.addr)
+	conn := resptest.Dial(t, s.addr)
 	send := sender(t, w, s, conn)
 	outcomes := make([]outcome, len(steps))
 	for i, st := range steps {

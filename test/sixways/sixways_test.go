@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // conformanceFiles are the patterns of the files, from the repository's root.
@@ -68,15 +68,15 @@ func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
 // run executes the steps one way, and returns the outcome of each.
 func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 	s := startServer(t, w, now)
-	conn := realredis.Dial(t, s.addr)
+	conn := resptest.Dial(t, s.addr)
 	o := newObserver(t, s, conn)
 	send := sender(t, w, s, conn)
 	outcomes := make([]outcome, len(steps))
 	for i, st := range steps {
 		if st.first {
 			// FLUSHALL would invalidate all keys, and that message may replace the marker's.
-			keys := slices.DeleteFunc(realredis.Words(conn.Do("KEYS", "*")), isMarker)
-			conn.Do(append([]string{"DEL"}, keys...)...)
+			keys := slices.DeleteFunc(resptest.Strings(conn.Do("KEYS", "*")), isMarker)
+			conn.Do("DEL", keys)
 			o.collect()
 		}
 		if st.args == nil {
@@ -93,7 +93,7 @@ func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 // withoutChance sorts a reply that is in a random order.
 func withoutChance(args []string, answer string) string {
 	if strings.EqualFold(args[0], "spop") && answer[0] == '*' {
-		return fmt.Sprint(slices.Sorted(slices.Values(realredis.Words(answer))))
+		return fmt.Sprint(slices.Sorted(slices.Values(resptest.Strings(answer))))
 	}
 	return answer
 }

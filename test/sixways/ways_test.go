@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -101,7 +102,7 @@ func openNative(t *testing.T, addr string) *client.Client {
 }
 
 // sender returns the function that sends a command one way, and returns its reply in RESP2.
-func sender(t *testing.T, w way, s server, conn *realredis.Conn) func(args []string) string {
+func sender(t *testing.T, w way, s server, conn *resptest.Client) func(args []string) string {
 	switch w {
 	case multi:
 		return func(args []string) string { return transact(conn, args) }
@@ -109,18 +110,18 @@ func sender(t *testing.T, w way, s server, conn *realredis.Conn) func(args []str
 		return func(args []string) string { return transact(conn, args, []string{"EVAL", "return 1", "0"}) }
 	case lua:
 		return func(args []string) string {
-			return conn.Do(append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, args...)...)
+			return conn.Do("EVAL", "return redis.pcall(unpack(ARGV))", "0", args)
 		}
 	case native:
 		c := openNative(t, cmp.Or(s.nativeAddr, s.addr))
 		return func(args []string) string { return sendNative(t.Context(), c, conn, args) }
 	}
-	return func(args []string) string { return conn.Do(args...) }
+	return func(args []string) string { return conn.Do(args) }
 }
 
 // transact sends commands as a transaction, and returns the reply to the first. The others must
 // answer 1.
-func transact(conn *realredis.Conn, commands ...[]string) string {
+func transact(conn *resptest.Client, commands ...[]string) string {
 	all := append([][]string{{"MULTI"}}, commands...)
 	replies := conn.Pipeline(append(all, []string{"EXEC"}))
 	if replies[1] != "+QUEUED\r\n" {
@@ -131,7 +132,7 @@ func transact(conn *realredis.Conn, commands ...[]string) string {
 }
 
 // sendNative uses conn for a valid command without keys, which the native protocol does not carry.
-func sendNative(ctx context.Context, c *client.Client, conn *realredis.Conn, words []string) string {
+func sendNative(ctx context.Context, c *client.Client, conn *resptest.Client, words []string) string {
 	args := make([][]byte, len(words))
 	for i, word := range words {
 		args[i] = []byte(word)
@@ -139,7 +140,7 @@ func sendNative(ctx context.Context, c *client.Client, conn *realredis.Conn, wor
 	spec, err := types.Table().Resolve(args)
 	if err == nil {
 		if keys := spec.KeysOf(args); keys.Len() == 0 {
-			return conn.Do(words...)
+			return conn.Do(words)
 		}
 	}
 	reply, err := c.DoRaw(ctx, args, err == nil && spec.Kind == command.KindRead, 2)

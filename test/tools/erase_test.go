@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -40,10 +41,7 @@ func filesWithSecret(dir string) (found []string) {
 // rewriteAOF sends BGREWRITEAOF to a node, and waits for its end.
 func rewriteAOF(t *testing.T, node *vegadb.Node) {
 	t.Helper()
-	conn := must(bubble.Dial(t, node.Addr()))
-	defer conn.Close()
-	must(conn.Write([]byte("BGREWRITEAOF\r\n")))
-	must(conn.Read(make([]byte, 100)))
+	resptest.Dial(t, node.Addr(), "BGREWRITEAOF").Close()
 	suite.Eventually(t, "the rewrite has ended", func() bool { return !node.Facts().Snapshot.Erasing })
 	if s := node.Facts().Snapshot; s.EraseFailed {
 		t.Fatal(s.LastError)

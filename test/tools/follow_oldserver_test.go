@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -91,8 +92,6 @@ func (o *oldServer) setting(name string) string {
 	return o.settings[name]
 }
 
-func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
-
 func (o *oldServer) serve(conn net.Conn) {
 	defer conn.Close()
 	data, err := (&redis.Server{Address: o.data.address, Timeout: time.Minute}).Dial(o.data.Context())
@@ -116,10 +115,11 @@ func (o *oldServer) serve(conn net.Conn) {
 		case args[0] == "MULTI":
 			queued = [][]string{}
 		case args[0] == "EXEC":
-			reply = fmt.Sprintf("*%d\r\n", len(queued))
+			var replies []string
 			for _, args := range queued {
-				reply += o.execute(data, args)
+				replies = append(replies, o.execute(data, args))
 			}
+			reply = resptest.Array(replies...)
 			queued = nil
 		case queued != nil:
 			queued = append(queued, args)
@@ -163,9 +163,10 @@ func (o *oldServer) execute(data *redis.Conn, args []string) string {
 	case "REPLCONF capa", "CLIENT PAUSE", "CLIENT UNPAUSE":
 		return "+OK\r\n"
 	case "INFO replication":
-		return bulk(fmt.Sprintf("role:master\r\nmaster_replid:history\r\nmaster_repl_offset:%d\r\n", len(o.stream)))
+		return resptest.Bulk(fmt.Sprintf("role:master\r\nmaster_replid:history\r\nmaster_repl_offset:%d\r\n",
+			len(o.stream)))
 	case "CONFIG GET":
-		return "*2\r\n" + bulk(args[2]) + bulk(o.settings[args[2]])
+		return "*2\r\n" + resptest.Bulk(args[2]) + resptest.Bulk(o.settings[args[2]])
 	case "CONFIG SET":
 		o.settings[args[2]] = args[3]
 		return "+OK\r\n"
@@ -184,13 +185,13 @@ func encodeReply(v *resp.Value) string {
 	case v.Kind == ':':
 		return fmt.Sprintf(":%d\r\n", v.N)
 	case v.Kind != '*':
-		return bulk(string(v.Bulk))
+		return resptest.Bulk(string(v.Bulk))
 	}
-	reply := fmt.Sprintf("*%d\r\n", len(v.Elements))
+	var elements []string
 	for i := range v.Elements {
-		reply += encodeReply(&v.Elements[i])
+		elements = append(elements, encodeReply(&v.Elements[i]))
 	}
-	return reply
+	return resptest.Array(elements...)
 }
 
 // move is a VegaDB that follows an oldServer.
@@ -320,10 +321,10 @@ func encode(lines []string) string {
 	var b strings.Builder
 	for _, line := range lines {
 		words := strings.Fields(line)
-		fmt.Fprintf(&b, "*%d\r\n", len(words))
-		for _, w := range words {
-			fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), strings.NewReplacer("·", "  ", "¶", "\n\n").Replace(w)) // both have two bytes
+		for i, word := range words {
+			words[i] = strings.NewReplacer("·", "  ", "¶", "\n\n").Replace(word)
 		}
+		b.WriteString(resptest.Command(words))
 	}
 	return b.String()
 }

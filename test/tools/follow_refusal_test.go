@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -40,8 +41,9 @@ func snapshotReply(file string) string {
 }
 
 func bloomModule(args string) string {
-	return "*1\r\n*8\r\n" + bulk("name") + bulk("bf") + bulk("ver") + ":20612\r\n" + bulk("path") + bulk("bf.so") +
-		bulk("args") + encode([]string{args})
+	return "*1\r\n*8\r\n" + resptest.Bulk("name") + resptest.Bulk("bf") + resptest.Bulk("ver") + ":20612\r\n" +
+		resptest.Bulk("path") + resptest.Bulk("bf.so") +
+		resptest.Bulk("args") + encode([]string{args})
 }
 
 func TestFollow_EndsAtARefusalUnlessItCanPass(t *testing.T) {
@@ -98,9 +100,11 @@ func TestSurvey_NamesWhatEndsFollowing(t *testing.T) {
 		keys    int64
 		missing string
 	}{
-		{[]string{"INFO server", bulk("kvrocks_version:2.14.0\r\n"), "REPLCONF capa", "-ERR unknown option\r\n"},
+		{[]string{"INFO server", resptest.Bulk("kvrocks_version:2.14.0\r\n"), "REPLCONF capa",
+			"-ERR unknown option\r\n"},
 			-1, "cannot be followed"},
-		{[]string{"INFO server", bulk(""), "INFO keyspace", bulk(""), "COMMAND INFO", "*1\r\n*-1\r\n"}, -1, "PSYNC is renamed"},
+		{[]string{"INFO server", resptest.Bulk(""), "INFO keyspace", resptest.Bulk(""), "COMMAND INFO",
+			"*1\r\n*-1\r\n"}, -1, "PSYNC is renamed"},
 		{[]string{"CONFIG GET", encode([]string{"bf-expansion-factor 4"})}, 1, "bf-expansion-factor 4"},
 		{[]string{"CONFIG GET", "*0\r\n", "MODULE LIST", bloomModule("CF_MAX_EXPANSIONS 4 INITIAL_SIZE 400")},
 			1, "INITIAL_SIZE 400"},

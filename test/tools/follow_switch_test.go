@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 )
 
@@ -88,11 +89,11 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	role := "role:slave\r\nmaster_host:" + host + "\r\nmaster_port:" + port + "\r\nmaster_replid:"
 	m := startMove(t, replica.Server)
 
-	replica.answerWith("INFO replication", bulk(role+"another\r\n"))
+	replica.answerWith("INFO replication", resptest.Bulk(role+"another\r\n"))
 	if _, err := m.switchOver(true); err == nil || !strings.Contains(err.Error(), "has other data") {
 		t.Errorf("with a stranger at the primary's address: %v", err)
 	}
-	replica.answerWith("INFO replication", bulk(role+"history\r\n"))
+	replica.answerWith("INFO replication", resptest.Bulk(role+"history\r\n"))
 	r, err := m.switchOver(false)
 	m.must(err)
 	const undo = "[[min-replicas-max-lag 0] [min-replicas-to-write 1]]"
@@ -153,11 +154,11 @@ func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
 func divide(a, b *oldServer, border int) {
 	entry := func(first, last int, o *oldServer) string {
 		host, port, _ := net.SplitHostPort(o.Address)
-		return fmt.Sprintf("*3\r\n:%d\r\n:%d\r\n*2\r\n%s:%s\r\n", first, last, bulk(host), port)
+		return fmt.Sprintf("*3\r\n:%d\r\n:%d\r\n*2\r\n%s:%s\r\n", first, last, resptest.Bulk(host), port)
 	}
 	for _, o := range []*oldServer{a, b} {
-		o.answerWith("INFO cluster", bulk("cluster_enabled:1"))
-		o.answerWith("CLUSTER NODES", bulk(""))
+		o.answerWith("INFO cluster", resptest.Bulk("cluster_enabled:1"))
+		o.answerWith("CLUSTER NODES", resptest.Bulk(""))
 		o.answerWith("CLUSTER SLOTS", "*2\r\n"+entry(0, border-1, a)+entry(border, 16383, b))
 	}
 }
@@ -208,7 +209,8 @@ func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
 	// Redis 6 has no counters: an empty stream after 1-1, whose group has read it.
 	vega.expect("XADD six 1-1 f v", `$"1-1"`, "XGROUP CREATE six g 1-1 ENTRIESREAD 1", `+"OK"`, "XDEL six 1-1", ":1")
 	old.write("SET six placeholder")
-	old.answerWith("DUMP six", bulk(string(rdb.Seal([]byte("\x0f\x00\x00\x01\x01"+"\x01\x01g\x01\x01\x00\x00"), 9))))
+	old.answerWith("DUMP six",
+		resptest.Bulk(string(rdb.Seal([]byte("\x0f\x00\x00\x01\x01"+"\x01\x01g\x01\x01\x00\x00"), 9))))
 	m := move{rig: vega, source: old.Server}
 	r, err := follow.Compare(t.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Differences) > 0 || r.Keys != 2 {
@@ -252,7 +254,7 @@ func TestSwitch_NamesADatabaseThatVegaDBLacks(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
 	m := startMove(t, old.Server)
-	old.answerWith("INFO keyspace", bulk("# Keyspace\r\ndb16:keys=2,expires=2\r\n"))
+	old.answerWith("INFO keyspace", resptest.Bulk("# Keyspace\r\ndb16:keys=2,expires=2\r\n"))
 	m.expectMissing("database 16 has 2 keys")
 	r, err := follow.Compare(m.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Missing) != 1 {

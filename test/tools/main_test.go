@@ -3,11 +3,12 @@
 package tools
 
 import (
-	"runtime/debug"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
+	suite.CollectLessOften()
 	m.Run()
 }

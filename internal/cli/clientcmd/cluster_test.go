@@ -17,7 +17,7 @@ import (
 )
 
 func TestStatus_ShowsAHealthyCluster(t *testing.T) {
-	_, w := newFakeCluster(t)
+	_, w := newFakeAdminServer(t)
 	r := w.run(t, "cluster", "status", "--check")
 	r.want(t, exitOK, "~the cluster is healthy\n", "")
 	r.want(t, exitOK, "~3 nodes, 8 partitions, 3 replicas wanted of each; 12,000 keys, 9.0 MiB of memory", "")
@@ -38,8 +38,8 @@ func TestStatus_ShowsTransactionsAcrossPartitionsOnlyIfThereAreSeveral(t *testin
 }
 
 func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) { f.status.PeerProtocol = 1 })
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) { f.status.PeerProtocol = 1 })
 	for command, internal := range map[string][]string{
 		"status": {"c0ffee00", "epoch", nodeA[:4]}, "nodes": {nodeA[:4]}, "partitions": {"term"},
 	} {
@@ -52,14 +52,14 @@ func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 		}
 	}
 	w.run(t, "--json", "cluster", "nodes").want(t, exitOK, `~{"id":"`+nodeA+`","name":"db1"`, "")
-	f.change(func(f *fakeCluster) { f.status.Nodes[1].NewerProtocol = 2 })
+	f.change(func(f *fakeAdminServer) { f.status.Nodes[1].NewerProtocol = 2 })
 	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~cluster version 1\n", "")
 	w.run(t, "cluster", "status").want(t, exitOK, "~new features need version 2: upgrade nodes db1, db3", "")
 }
 
 func TestNodes_ClaimsNoKeysMemoryOrLagOfANodeThatIsDown(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) { f.status.Nodes[2].State = wire.NodeDown })
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) { f.status.Nodes[2].State = wire.NodeDown })
 	out := w.run(t, "cluster", "nodes").out
 	for line := range strings.Lines(out) {
 		unknown := strings.Contains(strings.Join(strings.Fields(line), " "), "– – –")
@@ -70,7 +70,7 @@ func TestNodes_ClaimsNoKeysMemoryOrLagOfANodeThatIsDown(t *testing.T) {
 }
 
 func TestStatus_ReportsProblems(t *testing.T) {
-	f, w := newFakeCluster(t)
+	f, w := newFakeAdminServer(t)
 	for _, c := range []struct {
 		name string
 		edit func(*wire.ClusterStatus)
@@ -92,7 +92,7 @@ func TestStatus_ReportsProblems(t *testing.T) {
 	} {
 		st := threeNodes()
 		c.edit(&st)
-		f.change(func(f *fakeCluster) { f.status = st })
+		f.change(func(f *fakeAdminServer) { f.status = st })
 		w.run(t, "cluster", "status").want(t, exitOK, "~", "")
 		for _, text := range c.want {
 			w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~"+text, "")
@@ -101,7 +101,7 @@ func TestStatus_ReportsProblems(t *testing.T) {
 }
 
 func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
-	f, w := newFakeCluster(t)
+	f, w := newFakeAdminServer(t)
 	for net, edit := range map[string]func(*wire.ClusterStatus){
 		"undo":        func(st *wire.ClusterStatus) { st.ChangeLog = &wire.ChangeLogStatus{Problem: "why"} },
 		"the archive": func(st *wire.ClusterStatus) { st.Archive = &wire.ArchiveStatus{Problem: "why"} },
@@ -109,15 +109,15 @@ func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
 	} {
 		st := threeNodes()
 		edit(&st)
-		f.change(func(f *fakeCluster) { f.status = st })
+		f.change(func(f *fakeAdminServer) { f.status = st })
 		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~! "+net+" cannot be used: why", "")
 		w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is healthy", "")
 	}
 }
 
 func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) {
 		f.status.Paused = true
 		f.status.Replicas = 5
 		f.status.Nodes[0].State, f.status.Nodes[1].Version = wire.NodeDraining, "0.5.0"
@@ -140,8 +140,8 @@ func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 }
 
 func TestStatus_NamesDamagedCopies(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) {
 		for i := range f.status.Nodes {
 			if f.status.Nodes[i].ID == f.status.Partitions[3].Replicas[1].Node {
 				f.status.Nodes[i].Damaged = []int{3}
@@ -170,8 +170,8 @@ func summary(st *wire.ClusterStatus) string {
 }
 
 func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) {
 		f.status.Nodes[2].State = wire.NodeDown
 		f.status.Nodes[2].Since = 1
 		f.status.Partitions[1].Replicas[1].Role, f.status.Partitions[1].Moving = wire.ReplicaLearner, true
@@ -188,7 +188,7 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 	if r := w.run(t, "--json", "cluster", "partitions"); strings.Count(r.out, "\n") != 8 {
 		t.Errorf("cluster partitions --json printed %q, want 8 lines", r.out)
 	}
-	f.change(func(f *fakeCluster) { f.status = threeNodes() })
+	f.change(func(f *fakeAdminServer) { f.status = threeNodes() })
 	w.run(t, "cluster", "partitions", "--problems").want(t, exitOK, "none\n", "")
 	var st wire.ClusterStatus
 	if err := json.Unmarshal([]byte(w.run(t, "--json", "cluster", "status").out), &st); err != nil || len(st.Partitions) != 8 {
@@ -197,7 +197,7 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 }
 
 func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
-	f, w := newFakeCluster(t)
+	f, w := newFakeAdminServer(t)
 	for _, name := range []string{"db2", "db2:8342", "db2/3f2a", "db2:8342/3f2a", nodeB, "3f2a9", "3F2A9", "10.0.0.2:8342", "10.0.0.2:8344"} {
 		w.run(t, "cluster", "undrain", name).want(t, exitOK, "db2 was not being drained\n", "")
 	}
@@ -216,7 +216,7 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 }
 
 func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
-	f, w := newFakeCluster(t)
+	f, w := newFakeAdminServer(t)
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "db3 is being drained\n",
 		"~warning: without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3\n"+
 			"to see the progress: vega-client cluster status; "+
@@ -238,23 +238,23 @@ func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	if transfer := asked[len(asked)-3]; transfer.Partition == nil || *transfer.Partition != 7 {
 		t.Errorf("asked for %+v", transfer)
 	}
-	f.change(func(f *fakeCluster) { f.status.Nodes[0].State = wire.NodeDown })
+	f.change(func(f *fakeAdminServer) { f.status.Nodes[0].State = wire.NodeDown })
 	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "~", "~warning: 8 partitions without a majority when db3 is gone: 0–7")
 }
 
 func TestCluster_RefusalIsShownWithItsText(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) {
 		f.refuse = &wire.Error{Status: wire.InvalidArgument, Text: "the node still has 8 replicas: drain it first"}
 	})
 	w.run(t, "cluster", "remove", "db3").want(t, exitError, "", "~vega-client: the node still has 8 replicas: drain it first")
-	f.change(func(f *fakeCluster) { f.refuse = &wire.Error{Status: wire.PermissionDenied, Text: "not you"} })
+	f.change(func(f *fakeAdminServer) { f.refuse = &wire.Error{Status: wire.PermissionDenied, Text: "not you"} })
 	w.run(t, "cluster", "pause").want(t, exitDenied, "", "~not you")
 }
 
 func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) { f.unheard = 1 })
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) { f.unheard = 1 })
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement was already paused\n", "")
 	if n := len(f.asked()); n != 2 {
 		t.Errorf("asked %d times", n)
@@ -264,9 +264,9 @@ func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
 func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, w := newFakeCluster(t)
-		f.change(func(f *fakeCluster) {
-			f.look = func(f *fakeCluster) {
+		f, w := newFakeAdminServer(t)
+		f.change(func(f *fakeAdminServer) {
+			f.look = func(f *fakeAdminServer) {
 				if n := f.node(nodeC); n.State == wire.NodeDraining {
 					n.Replicas = max(n.Replicas-5, 0)
 					if n.Replicas == 0 {
@@ -279,9 +279,9 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 		r := w.run(t, "cluster", "drain", "db3", "--wait", "--no-color")
 		r.want(t, exitOK, "~OK db3 is empty: 3 replicas moved in ", "~")
 		w.terminal = false
-		f.change(func(f *fakeCluster) {
+		f.change(func(f *fakeAdminServer) {
 			f.status = threeNodes()
-			f.look = func(f *fakeCluster) {
+			f.look = func(f *fakeAdminServer) {
 				if f.looks%3 == 0 {
 					f.status.Nodes = f.status.Nodes[:2]
 				} else if len(f.status.Nodes) == 3 {
@@ -290,7 +290,7 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 			}
 		})
 		w.run(t, "cluster", "remove", "db3", "--wait").want(t, exitOK, "~db3 is no longer a member: ", "~")
-		f.change(func(f *fakeCluster) { f.status, f.look = threeNodes(), nil })
+		f.change(func(f *fakeAdminServer) { f.status, f.look = threeNodes(), nil })
 		w.run(t, "cluster", "drain", "db3", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~not yet after")
 		w.run(t, "cluster", "drain", "db3", "--within", "1ms").want(t, exitUsage, "", "~is the time limit for --wait")
 	})
@@ -299,10 +299,10 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 func TestRemoveByForce_WaitsUntilTheReplicasAreRebuilt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, w := newFakeCluster(t)
-		f.change(func(f *fakeCluster) {
+		f, w := newFakeAdminServer(t)
+		f.change(func(f *fakeAdminServer) {
 			f.status.Nodes[2].State = wire.NodeDown
-			f.look = func(f *fakeCluster) {
+			f.look = func(f *fakeAdminServer) {
 				switch f.looks {
 				case 1:
 				case 2:
@@ -320,9 +320,9 @@ func TestRemoveByForce_WaitsUntilTheReplicasAreRebuilt(t *testing.T) {
 func TestDrain_WaitEndsWhenTheDrainIsCancelled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, w := newFakeCluster(t)
-		f.change(func(f *fakeCluster) {
-			f.look = func(f *fakeCluster) {
+		f, w := newFakeAdminServer(t)
+		f.change(func(f *fakeAdminServer) {
+			f.look = func(f *fakeAdminServer) {
 				if n := f.node(nodeC); f.looks == 3 {
 					n.State = wire.NodeActive
 					n.Draining = false
@@ -335,8 +335,8 @@ func TestDrain_WaitEndsWhenTheDrainIsCancelled(t *testing.T) {
 
 func TestCluster_PauseIsReportedWhereItDelaysMoves(t *testing.T) {
 	t.Parallel()
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) { f.status.Paused = true })
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) { f.status.Paused = true })
 	const warning = "~warning: placement is paused: nothing is moved until vega-client cluster resume\n"
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~", warning)
 	w.run(t, "cluster", "rebalance").want(t, exitOK, "~", warning)
@@ -345,7 +345,7 @@ func TestCluster_PauseIsReportedWhereItDelaysMoves(t *testing.T) {
 }
 
 func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
-	f, w := newFakeCluster(t)
+	f, w := newFakeAdminServer(t)
 	const now = 1_800_000_000_000
 	for _, c := range []struct {
 		name string
@@ -368,7 +368,7 @@ func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 		st := threeNodes()
 		st.TimeMs = now
 		c.edit(&st.Nodes[2])
-		f.change(func(f *fakeCluster) { f.status = st })
+		f.change(func(f *fakeAdminServer) { f.status = st })
 		if r := w.run(t, "cluster", "nodes"); !strings.Contains(r.out, c.want) {
 			t.Errorf("%s: cluster nodes printed %q, want %q in it", c.name, r.out, c.want)
 		}
@@ -384,15 +384,15 @@ func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 		p.Leader = nodeA
 		p.Replicas = slices.DeleteFunc(p.Replicas, func(r wire.ReplicaStatus) bool { return r.Node == nodeC })
 	}
-	f.change(func(f *fakeCluster) { f.status = st })
+	f.change(func(f *fakeAdminServer) { f.status = st })
 	if r := w.run(t, "cluster", "status"); strings.Contains(r.out, "fewer live replicas") {
 		t.Error(r.out)
 	}
 }
 
 func TestCluster_NameOrAddressOfTwoNodesIsRefused(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) {
 		f.status.Nodes[0].Addr = f.status.Nodes[2].Addr
 		f.status.Nodes[0].State = wire.NodeDown
 		f.status.Nodes[0].Name, f.status.Nodes[2].Name = "db3/3f2a", "db3/91bc"
@@ -423,13 +423,13 @@ func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
 func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f, w := newFakeCluster(t)
-		f.change(func(f *fakeCluster) {
+		f, w := newFakeAdminServer(t)
+		f.change(func(f *fakeAdminServer) {
 			f.status.Partitions[1].Leader = ""
 			for p := range 6 { // one replica of each moves, one partition after the other
 				f.status.Partitions[p].Replicas = f.status.Partitions[p].Replicas[:2]
 			}
-			f.look = func(f *fakeCluster) {
+			f.look = func(f *fakeAdminServer) {
 				if p := f.looks - 2; p >= 0 && p < 6 {
 					f.status.Partitions[p] = threeNodes().Partitions[p]
 					f.status.Partitions[min(p+1, 5)].Moving = p < 5
@@ -437,7 +437,7 @@ func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 			}
 		})
 		w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced: 6 replicas moved", "")
-		f.change(func(f *fakeCluster) { f.status.Partitions[1].Leader = "" })
+		f.change(func(f *fakeAdminServer) { f.status.Partitions[1].Leader = "" })
 		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: number 1")
 		f.listener.Close()
 		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~no answer for")
@@ -445,7 +445,7 @@ func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 }
 
 func TestSettings_AreListedReadAndSet(t *testing.T) {
-	_, w := newFakeCluster(t)
+	_, w := newFakeAdminServer(t)
 	w.run(t, "cluster", "settings").want(t, exitOK, "~replicas  3      3        replicas of each partition", "")
 	w.run(t, "cluster", "settings", "replicas", "5").want(t, exitOK, "5\n", "")
 	w.run(t, "cluster", "settings", "replicas").want(t, exitOK, "5\n", "")
@@ -454,8 +454,8 @@ func TestSettings_AreListedReadAndSet(t *testing.T) {
 }
 
 func TestUsers_AreListedAndReplaced(t *testing.T) {
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
+	f, w := newFakeAdminServer(t)
+	f.change(func(f *fakeAdminServer) {
 		f.users.Users = []wire.AdminUser{{Name: "ops", Login: "off"}, {Name: "shop", Login: "password", Rules: "~shop:* +@read"}}
 	})
 	w.run(t, "cluster", "users").want(t, exitOK, "~shop  password  ~shop:* +@read", "")

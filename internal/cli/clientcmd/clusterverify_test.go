@@ -43,7 +43,7 @@ func TestClusterVerify_ClaimsOnlyWhatWasCompared(t *testing.T) {
 }
 
 func TestClusterVerify_DifferenceFailsTheCommandAndTheStatus(t *testing.T) {
-	f, w := newFakeCluster(t)
+	f, w := newFakeAdminServer(t)
 	f.mu.Lock()
 	f.status.Partitions[3].Verification = wire.Verification{TimeMs: 1, Differing: []string{nodeB}}
 	f.status.Partitions[4].Verification = wire.Verification{

@@ -3,7 +3,6 @@
 package clientcmd
 
 import (
-	"runtime/debug"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -11,6 +10,6 @@ import (
 
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
-	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
+	suite.CollectLessOften()
 	m.Run()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // argsOf splits a command into arguments.
@@ -120,7 +121,7 @@ func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
 			parts = append(parts, "# "+name+"\r\nof:x\r\n")
 		}
 		joined := strings.Join(parts, "\r\n")
-		return fmt.Sprintf("$%d\r\n%s\r\n", len(joined), joined)
+		return resptest.Bulk(joined)
 	}
 	for line, want := range map[string]string{
 		"INFO": text("One", "Two"), "INFO default": text("One", "Two"), "INFO TWO": text("Two"), "INFO more one": text("One", "More"),

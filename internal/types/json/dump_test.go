@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -27,7 +28,7 @@ func TestDump_IsTheCompactTextAndRestoresTheDocument(t *testing.T) {
 			db := newDatabase(t)
 			text := s.document(bytes)
 			db.want(ok, "JSON.SET", "k", "$", text)
-			db.want(bulk(payload(3, text)), "DUMP", "k")
+			db.want(resptest.Bulk(payload(3, text)), "DUMP", "k")
 			db.want(ok, "RESTORE", "copy", "0", payload(3, text))
 			db.wantDocument("copy", text)
 		}

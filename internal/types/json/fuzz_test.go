@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // textOf returns a document, and checks that its text gives the same document again.
 func (db *database) textOf(key string) string {
 	db.checkRecords(key)
-	_, text, _ := strings.Cut(strings.TrimSuffix(db.do("JSON.GET", key), "\r\n"), "\r\n")
+	reply, _, _ := resp.CutReply([]byte(db.do("JSON.GET", key)))
+	text := string(reply.Bulk)
 	db.want(ok, "JSON.SET", "again", "$", text)
 	db.wantDocument("again", text)
 	return text

@@ -13,13 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/types/json"
 )
 
 const ok = "+OK\r\n"
-
-func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
 
 type database struct {
 	*commandtest.Executor
@@ -71,7 +70,7 @@ func (db *database) checkRecords(key string) {
 
 func (db *database) wantDocument(key, text string) {
 	db.t.Helper()
-	db.want(bulk(text), "JSON.GET", key)
+	db.want(resptest.Bulk(text), "JSON.GET", key)
 	db.checkRecords(key)
 }
 
@@ -494,7 +493,7 @@ func TestArithmetic_RefusesAnIntegerOverflowExceptInEntriesOfVersion1(t *testing
 			db.wantDocument("k", c[0])
 		}
 		db.Version = clusterversion.V1
-		db.want(bulk(c[3]), c[1], "k", ".", c[2])
+		db.want(resptest.Bulk(c[3]), c[1], "k", ".", c[2])
 		db.wantDocument("k", c[3])
 	}
 }
@@ -546,7 +545,7 @@ func TestFilter_MayLeaveOutTheFirstDot(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", `{"n":2,"l":[{"f":1},{"f":2,"g":{"h":3}}]}`)
 	for _, filter := range []string{"@f==2", "@f > 1", "@g.h", "@f==$n", "@*==2"} {
-		db.want(bulk("[2]"), "JSON.GET", "k", "$.l[?("+filter+")].f")
+		db.want(resptest.Bulk("[2]"), "JSON.GET", "k", "$.l[?("+filter+")].f")
 	}
 }
 
@@ -560,5 +559,5 @@ func TestFormat_IsRefusedByName(t *testing.T) {
 			}
 		}
 	}
-	db.want(bulk("2"), "JSON.ARRPOP", "k", "format")
+	db.want(resptest.Bulk("2"), "JSON.ARRPOP", "k", "format")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -110,7 +111,7 @@ func (m *model) change() {
 	case choice == 0 || count == 0:
 		m.add(n, path, m.IntN(count+1))
 	case choice == 1:
-		m.db.want(bulk("["+n.children[i].String()+"]"), "JSON.GET", "k", n.pathTo(path, i))
+		m.db.want(resptest.Bulk("["+n.children[i].String()+"]"), "JSON.GET", "k", n.pathTo(path, i))
 		n.children[i] = m.newValue(m.newSize())
 		m.db.want(ok, "JSON.SET", "k", n.pathTo(path, i), n.children[i].String())
 	case n.text == "[":
@@ -153,7 +154,7 @@ func (m *model) removeElements(n *node, path string, i int) {
 		n.children = slices.Delete(n.children, i, end)
 		m.db.want(fmt.Sprintf(":%d\r\n", end-i), "JSON.DEL", "k", fmt.Sprintf("%s[%d:%d]", path, i, end))
 	default:
-		m.db.want("*1\r\n"+bulk(n.children[i].String()), "JSON.ARRPOP", "k", path, strconv.Itoa(i))
+		m.db.want("*1\r\n"+resptest.Bulk(n.children[i].String()), "JSON.ARRPOP", "k", path, strconv.Itoa(i))
 		n.children = slices.Delete(n.children, i, i+1)
 	}
 }
@@ -163,7 +164,7 @@ func (m *model) removeMember(n *node, path string, i int) {
 	m.db.want(":1\r\n", "JSON.DEL", "k", n.pathTo(path, i))
 	n.names = slices.Delete(n.names, i, i+1)
 	n.children = slices.Delete(n.children, i, i+1)
-	if last := len(n.names) - 1; last > i && m.db.do("JSON.GET", "k", path) != bulk("["+n.String()+"]") {
+	if last := len(n.names) - 1; last > i && m.db.do("JSON.GET", "k", path) != resptest.Bulk("["+n.String()+"]") {
 		n.names = slices.Insert(n.names[:last], i, n.names[last])
 		n.children = slices.Insert(n.children[:last], i, n.children[last])
 	}

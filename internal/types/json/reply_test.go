@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // read executes a read with a limit for its reply, and also returns the bytes that it has allocated.
@@ -55,14 +56,14 @@ func TestGet_BuildsALongReplyThatFits(t *testing.T) {
 	indent := strings.Repeat("[", 1<<19)
 	text := strings.ReplaceAll(short, ">", indent)
 	args := []string{"JSON.GET", "k", "INDENT", indent, "NEWLINE", "\n", "SPACE", " "}
-	reply, allocated := db.read(int64(len(bulk(text))), args...)
-	if reply != bulk(text) || allocated > 2*uint64(len(text))+32<<20 {
-		t.Errorf("%d bytes instead of %d, with %d MiB", len(reply), len(bulk(text)), allocated>>20)
+	reply, allocated := db.read(int64(len(resptest.Bulk(text))), args...)
+	if reply != resptest.Bulk(text) || allocated > 2*uint64(len(text))+32<<20 {
+		t.Errorf("%d bytes instead of %d, with %d MiB", len(reply), len(resptest.Bulk(text)), allocated>>20)
 	}
 
 	text = `"` + strings.Repeat("x", 1<<20) + `"`
 	db.want(ok, "JSON.SET", "k", "$", text)
-	want := "*8\r\n$-1\r\n" + strings.Repeat(bulk(text), 6) + "$-1\r\n"
+	want := "*8\r\n$-1\r\n" + strings.Repeat(resptest.Bulk(text), 6) + "$-1\r\n"
 	if reply, _ := db.read(8<<20, strings.Fields("JSON.MGET no k k k k k k no .")...); reply != want {
 		t.Errorf("JSON.MGET: %d bytes instead of %d", len(reply), len(want))
 	}

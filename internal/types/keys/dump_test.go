@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -29,9 +30,7 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 		"string": {"GET @"}, "list": {"LRANGE @ 0 -1"}, "set": {"SMEMBERS @"}, "zset": {"ZRANGE @ 0 -1 WITHSCORES"}, "hash": {"HGETALL @", "HPEXPIRETIME @ FIELDS 2 f g"},
 		"stream": {"XRANGE @ - +", "XINFO STREAM @ FULL", "XPENDING @ g", "XPENDING @ g - + 9"},
 	} {
-		reply := run("DUMP", key)
-		_, payload, _ := strings.Cut(reply, "\r\n")
-		payload = strings.TrimSuffix(payload, "\r\n")
+		payload := resptest.Words(run("DUMP", key))
 		for i, want := range []string{"+OK\r\n", "-BUSYKEY"} {
 			if got := run("RESTORE", "copy", "0", payload); !strings.HasPrefix(got, want) {
 				t.Errorf("%s, RESTORE %d: %s", key, i+1, got)

@@ -8,15 +8,13 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // members are the words of a reply that is an array or a set.
 func members(reply string) (words []string) {
-	lines := strings.Split(reply, "\r\n")
-	for i := 2; i < len(lines); i += 2 {
-		words = append(words, lines[i])
-	}
+	words = resptest.Strings(reply)
 	slices.Sort(words)
 	return words
 }

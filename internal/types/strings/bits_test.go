@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -45,7 +46,7 @@ func TestBitOp_AgreesWithALoopOverBytes(t *testing.T) {
 				ones += bits.OnesCount8(want[i])
 			}
 			x.Line("BITOP " + name + " result a b c")
-			if got := x.Line("GET result"); got != bulk(want) {
+			if got := x.Line("GET result"); got != resptest.Bulk(want) {
 				t.Fatalf("BITOP %s of %x gave %q, want %q", name, padded, got, want)
 			}
 			if got := x.Line("BITCOUNT result"); got != fmt.Sprintf(":%d\r\n", ones) {

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/storage/hyperloglog"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -21,8 +22,6 @@ func visitors(from, to int) (elements [][]byte) {
 func pfadd(x *commandtest.Executor, elements [][]byte) string {
 	return x.Run(append(bytes.Fields([]byte("PFADD sketch")), elements...))
 }
-
-func bulk(value []byte) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(value), value) }
 
 // withDenseSketch returns an Executor whose key "sketch" is dense and has a stored estimate, as one from
 // Redis may have. It also returns the key's value.
@@ -56,7 +55,7 @@ func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
 			t.Fatalf("PFADD from %d replied %q with the events %q, want %q with %q",
 				from, reply, events, wantReply, wantEvents)
 		}
-		if x.Line("GET sketch") != bulk(value) {
+		if x.Line("GET sketch") != resptest.Bulk(value) {
 			t.Fatalf("after PFADD from %d, the value differs from the result of Add", from)
 		}
 	}
@@ -74,7 +73,7 @@ func TestPFAdd_InPlaceLeavesSnapshotsAndCopiesAlone(t *testing.T) {
 	if entries := view.Next(nil); len(entries) != 1 || !bytes.Equal(entries[0].Value, before) {
 		t.Errorf("the snapshot has %d entries, want one with the value from before PFADD", len(entries))
 	}
-	if x.Line("GET copy") != bulk(before) {
+	if x.Line("GET copy") != resptest.Bulk(before) {
 		t.Error("PFADD has changed a copy of its key")
 	}
 }
@@ -93,7 +92,7 @@ func TestPFAdd_InPlaceCanBeRolledBack(t *testing.T) {
 	x.Data.LockAll()
 	undo.Restore()
 	x.Data.UnlockAll()
-	if x.Line("GET sketch") != bulk(before) {
+	if x.Line("GET sketch") != resptest.Bulk(before) {
 		t.Error("the value after the rollback differs from the one before PFADD")
 	}
 }

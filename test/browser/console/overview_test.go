@@ -1,9 +1,7 @@
 package console
 
 import (
-	"bufio"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,27 +10,18 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/test/browser"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// send executes one command and returns the first line of its reply.
+// send executes one command and returns its reply.
 func send(t *testing.T, addr string, args ...string) string {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	fmt.Fprintf(conn, "*%d\r\n", len(args))
-	for _, arg := range args {
-		fmt.Fprintf(conn, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	line, err := bufio.NewReader(conn).ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
-	return line
+	c := resptest.Dial(t, addr)
+	defer c.Close()
+	c.Send(args)
+	return c.Next()
 }
 
 // member returns the settings of a node that keeps its data in a new folder below dir.

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/session"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestWriteList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
@@ -29,20 +30,20 @@ func TestWriteList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
 			"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=1 omem=5 tot-mem=5 events=r cmd=NULL user=ann redir=-1 resp=3 "+
 			"lib-name=lib lib-ver=1 tot-net-in=0 tot-net-out=0 tot-cmds=0 protocol=resp\n", id)
 	}
-	bulk := func(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
+
 	for args, want := range map[string]string{
-		"CLIENT LIST":             bulk(line(3) + line(7) + line(11)),
-		"CLIENT LIST TYPE normal": bulk(line(3) + line(7) + line(11)),
-		"CLIENT LIST TYPE pubsub": bulk(""),
-		"CLIENT LIST ID 11 3 4":   bulk(line(3) + line(11)),
+		"CLIENT LIST":             resptest.Bulk(line(3) + line(7) + line(11)),
+		"CLIENT LIST TYPE normal": resptest.Bulk(line(3) + line(7) + line(11)),
+		"CLIENT LIST TYPE pubsub": resptest.Bulk(""),
+		"CLIENT LIST ID 11 3 4":   resptest.Bulk(line(3) + line(11)),
 		"CLIENT LIST ID 0":        "-ERR Invalid client ID\r\n",
 		"CLIENT LIST TYPE odd":    "-ERR Unknown client type 'odd'\r\n",
 		"CLIENT LIST ID":          "-ERR syntax error\r\n",
 
-		"CLIENT LIST ID 7 11 SKIPME yes":                bulk(line(11)),
-		"CLIENT LIST USER ann MAXAGE 4":                 bulk(line(3) + line(7) + line(11)),
-		"CLIENT LIST MAXAGE 5":                          bulk(""),
-		"CLIENT LIST ADDR 127.0.0.1:9 LADDR 10.0.0.1:9": bulk(""),
+		"CLIENT LIST ID 7 11 SKIPME yes":                resptest.Bulk(line(11)),
+		"CLIENT LIST USER ann MAXAGE 4":                 resptest.Bulk(line(3) + line(7) + line(11)),
+		"CLIENT LIST MAXAGE 5":                          resptest.Bulk(""),
+		"CLIENT LIST ADDR 127.0.0.1:9 LADDR 10.0.0.1:9": resptest.Bulk(""),
 		"CLIENT LIST USER bob":                          "-ERR No such user 'bob'\r\n",
 		"CLIENT LIST MAXAGE 0":                          "-ERR maxage should be greater than 0\r\n",
 		"CLIENT LIST SKIPME perhaps":                    "-ERR syntax error\r\n",

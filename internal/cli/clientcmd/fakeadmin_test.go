@@ -15,23 +15,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// fakeCluster is a server that implements only ADMIN. Its state is
+// fakeAdminServer is a server that implements only ADMIN. Its state is
 // a status that tests change.
-type fakeCluster struct {
+type fakeAdminServer struct {
 	t        testing.TB
 	listener net.Listener
 	wg       sync.WaitGroup
 
 	mu       sync.Mutex
-	conns    map[net.Conn]bool    // guarded by mu
-	status   wire.ClusterStatus   // guarded by mu
-	requests []wire.AdminRequest  // guarded by mu; all but status
-	looks    int                  // guarded by mu; how often the status was asked for
-	look     func(*fakeCluster)   // guarded by mu; called with mu held before each status
-	refuse   *wire.Error          // guarded by mu; the answer to everything but status
-	unheard  int                  // guarded by mu; so many replies get lost, with their connection
-	users    wire.AdminUsersReply // guarded by mu
-	settings map[string]string    // guarded by mu
+	conns    map[net.Conn]bool      // guarded by mu
+	status   wire.ClusterStatus     // guarded by mu
+	requests []wire.AdminRequest    // guarded by mu; all but status
+	looks    int                    // guarded by mu; how often the status was asked for
+	look     func(*fakeAdminServer) // guarded by mu; called with mu held before each status
+	refuse   *wire.Error            // guarded by mu; the answer to everything but status
+	unheard  int                    // guarded by mu; so many replies get lost, with their connection
+	users    wire.AdminUsersReply   // guarded by mu
+	settings map[string]string      // guarded by mu
 }
 
 // Ids of the fake cluster's nodes; the first two have the same prefix.
@@ -70,19 +70,19 @@ func threeNodes() wire.ClusterStatus {
 	return st
 }
 
-func newFakeCluster(t testing.TB) (*fakeCluster, world) {
+func newFakeAdminServer(t testing.TB) (*fakeAdminServer, world) {
 	t.Helper()
 	l, err := bubble.Listen(t, "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fakeCluster{t: t, listener: l, status: threeNodes(), conns: map[net.Conn]bool{}, settings: map[string]string{"replicas": "3"}}
+	f := &fakeAdminServer{t: t, listener: l, status: threeNodes(), conns: map[net.Conn]bool{}, settings: map[string]string{"replicas": "3"}}
 	f.wg.Go(f.accept)
 	t.Cleanup(f.stop)
 	return f, world{env: map[string]string{"VEGA_ADDR": l.Addr().String()}}
 }
 
-func (f *fakeCluster) stop() {
+func (f *fakeAdminServer) stop() {
 	_ = f.listener.Close()
 	f.mu.Lock()
 	for c := range f.conns {
@@ -92,7 +92,7 @@ func (f *fakeCluster) stop() {
 	f.wg.Wait()
 }
 
-func (f *fakeCluster) accept() {
+func (f *fakeAdminServer) accept() {
 	for {
 		c, err := f.listener.Accept()
 		if err != nil {
@@ -108,7 +108,7 @@ func (f *fakeCluster) accept() {
 	}
 }
 
-func (f *fakeCluster) serve(c net.Conn) {
+func (f *fakeAdminServer) serve(c net.Conn) {
 	r := bufio.NewReader(c)
 	preamble := make([]byte, wire.HelloPreamble)
 	if _, err := io.ReadFull(r, preamble); err != nil {
@@ -147,7 +147,7 @@ func (f *fakeCluster) serve(c net.Conn) {
 }
 
 // answer returns the reply frame; lost: it is executed, and its reply gets lost.
-func (f *fakeCluster) answer(req *wire.Request) (reply []byte, lost bool) {
+func (f *fakeAdminServer) answer(req *wire.Request) (reply []byte, lost bool) {
 	switch req.Op {
 	case wire.OpTopology:
 		t := wire.Topology{Epoch: 12, ClusterID: "c0ffee", Nodes: []wire.TopologyNode{{ID: nodeA}}, Partitions: []wire.TopologyPartition{{Replicas: []uint16{0}}}}
@@ -181,7 +181,7 @@ func (f *fakeCluster) answer(req *wire.Request) (reply []byte, lost bool) {
 	return wire.AppendReply(nil, req.ID, wire.OK, 0, text), false
 }
 
-func (f *fakeCluster) admin(r *wire.AdminRequest) (any, error) {
+func (f *fakeAdminServer) admin(r *wire.AdminRequest) (any, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if r.Op == wire.AdminStatus {
@@ -228,7 +228,7 @@ func (f *fakeCluster) admin(r *wire.AdminRequest) (any, error) {
 }
 
 // node finds a node by id; mu is held.
-func (f *fakeCluster) node(id string) *wire.NodeStatus {
+func (f *fakeAdminServer) node(id string) *wire.NodeStatus {
 	for i := range f.status.Nodes {
 		if f.status.Nodes[i].ID == id {
 			return &f.status.Nodes[i]
@@ -239,14 +239,14 @@ func (f *fakeCluster) node(id string) *wire.NodeStatus {
 }
 
 // change edits the cluster.
-func (f *fakeCluster) change(edit func(*fakeCluster)) {
+func (f *fakeAdminServer) change(edit func(*fakeAdminServer)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	edit(f)
 }
 
 // asked returns the requests so far, without those for the status.
-func (f *fakeCluster) asked() []wire.AdminRequest {
+func (f *fakeAdminServer) asked() []wire.AdminRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]wire.AdminRequest(nil), f.requests...)
