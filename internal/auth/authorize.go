@@ -108,9 +108,9 @@ func (s *selector) check(spec *command.Spec, args [][]byte, db int) refusal {
 			return refusal{reason: NoKey, place: keys.Len(), object: patterns[0], sort: true}
 		}
 	}
-	if spec.Flags&command.FlagPubSub != 0 {
-		for i, name := range spec.ChannelsOf(args) {
-			if !s.allowsChannel(name, spec.Name == "psubscribe") {
+	if spec.FindChannels != nil {
+		for i, name := range spec.FindChannels(args) {
+			if !s.allowsChannel(name, spec.Tag == command.TagPSubscribe) {
 				return refusal{reason: NoChannel, place: i, object: name}
 			}
 		}
@@ -152,32 +152,22 @@ func (s *selector) checkDatabases(
 		}
 	}
 	switch {
-	case keys.Len() > 0, spec.Name == "swapdb":
-	case spec.Name == "flushall":
+	case keys.Len() > 0, spec.Tag == command.TagSwapDB:
+	case spec.Tag == command.TagFlushAll:
 		return AnyDatabase, s.allowsAllDatabases()
-	case spec.Group == "scripting" && spec.Keyed(): // without keys, the number of keys has the database
+	case spec.IsScript(): // without keys, the number of keys has the database
 		db, _ := database.Split(args[2])
 		return AnyDatabase, s.allowsDatabase(db)
-	case selected != AnyDatabase && (spec.InCategory("keyspace") || spec.Group == "search"):
+	case selected != AnyDatabase && (spec.InCategory("keyspace") || spec.IsSearch()):
 		return AnyDatabase, s.allowsDatabase(selected)
 	}
 	return AnyDatabase, true
 }
 
 // namedDatabases returns the arguments that are numbers of databases.
-func namedDatabases(spec *command.Spec, args [][]byte) (numbers [][]byte) {
-	switch {
-	case spec.Parent != nil:
-	case spec.Name == "select", spec.Name == "swapdb":
-		return args[1:]
-	case spec.Name == "move":
-		return args[2:]
-	case spec.Name == "copy":
-		for i := 4; i < len(args); i++ {
-			if resp.EqualFold(args[i-1], "db") {
-				numbers = append(numbers, args[i])
-			}
-		}
+func namedDatabases(spec *command.Spec, args [][]byte) [][]byte {
+	if spec.FindDatabases == nil {
+		return nil
 	}
-	return numbers
+	return spec.FindDatabases(args)
 }

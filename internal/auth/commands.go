@@ -86,8 +86,7 @@ func newCommandTable(table *command.Table) *commandTable {
 			uses = [2]KeyUse{useOf(spec.FlagsOfKey(nil, 0)), useOf(spec.FlagsOfKey(nil, 1))}
 		}
 		t.uses = append(t.uses, uses)
-		// MOVE names a second database.
-		oneKey := spec.OneKey() && (spec.Variant == nil || spec.Variant.OneKey()) && spec.Name != "move"
+		oneKey := spec.OneKey() && (spec.Variant == nil || spec.Variant.OneKey()) && spec.FindDatabases == nil
 		for rights := range readWrite + 1 {
 			if oneKey && uses[0]&^rights == 0 {
 				t.oneKey[rights].add(spec)

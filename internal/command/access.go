@@ -9,13 +9,13 @@ import (
 )
 
 // Access is what a command can do. It decides which commands the audit log has, and which ones a console
-// that only reads refuses. The rights of users do not depend on it: see package auth. It is derived from
-// the flags and from Family.Access. A command that fits none of them has the zero value, AccessAdmin.
+// that only reads refuses. The rights of users do not depend on it: see package auth.
+// By default it follows from the flags. A command that they do not describe gets AccessAdmin.
 type Access uint8
 
 const (
 	// AccessAdmin commands change the server, or concern all of its clients: CONFIG SET, FLUSHALL.
-	AccessAdmin Access = iota
+	AccessAdmin Access = iota + 1
 	// AccessInspect commands change nothing, but show what is for administrators only: CLIENT LIST.
 	AccessInspect
 	// AccessLibrary commands change functions, which users of any keys may call: FUNCTION LOAD.
@@ -28,17 +28,14 @@ const (
 	AccessRead
 )
 
-// deriveAccess returns the access of a command whose other fields are complete.
-func (t *Table) deriveAccess(s *Spec) Access {
-	if access, listed := t.access[s.FullName()]; listed {
-		return access
-	}
+// defaultAccess returns the access of a command that declares none.
+func (s *Spec) defaultAccess() Access {
 	switch {
 	case s.Flags&FlagAdmin != 0:
 		return AccessAdmin
 	case s.Flags&FlagWrite != 0 && s.Keyed():
 		return AccessWrite
-	case s.Flags&FlagReadOnly != 0, len(s.Subs) > 0, s.Name == "help":
+	case s.Flags&FlagReadOnly != 0, len(s.Subs) > 0:
 		return AccessRead
 	}
 	return AccessAdmin
@@ -46,20 +43,6 @@ func (t *Table) deriveAccess(s *Spec) Access {
 
 // Changes reports whether a command with this access can change anything outside its connection.
 func (a Access) Changes() bool { return a != AccessRead && a != AccessInspect }
-
-// ChannelsOf returns the channels that a request sends to, subscribes to or counts the subscribers of.
-// For PSUBSCRIBE they are patterns. The request must have passed the arity check.
-func (s *Spec) ChannelsOf(args [][]byte) [][]byte {
-	switch s.Name {
-	case "publish", "spublish":
-		return args[1:2]
-	case "subscribe", "ssubscribe", "psubscribe":
-		return args[1:]
-	case "numsub", "shardnumsub":
-		return args[2:]
-	}
-	return nil
-}
 
 // CheckedAs returns the command whose ACL rules count for this one: mostly itself. See Spec.RightsOf.
 func (s *Spec) CheckedAs() *Spec { return cmp.Or(s.checkedAs, s) }

@@ -4,7 +4,7 @@ import "testing"
 
 func TestAccess_IsForAdministratorsUnlessACommandIsOpened(t *testing.T) {
 	for _, spec := range []*Spec{{Name: "new"}, {Name: "new", Flags: FlagWrite}, {Name: "new", Kind: KindEngine}} {
-		if got := theTable.deriveAccess(spec); got != AccessAdmin {
+		if got := spec.defaultAccess(); got != AccessAdmin {
 			t.Errorf("%+v has the access %d", spec, got)
 		}
 	}

@@ -2,6 +2,9 @@
 // The commands themselves are in package types. This package is also the state machine of
 // replication: Applier.Apply changes the data as a log entry says.
 //
+// Only its Spec describes a command. Other packages ask for its Flags, Role, Traits or Tag, and never compare its
+// name: see decision 0120.
+//
 // # How a command is executed
 //
 //	request ──Spec.Encode──▶ op in an entry ──log──▶ Apply ──Result──▶ Spec.Reply ──▶ reply

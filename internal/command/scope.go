@@ -1,7 +1,7 @@
 package command
 
 // Scope says what a command without keys is about, when a pool's connections reach different nodes and
-// routers. Family.Scopes declares it. A command with keys has none: its keys decide where it runs.
+// routers. A command with keys has none: its keys decide where it runs.
 type Scope string
 
 // The scopes.
@@ -14,15 +14,3 @@ const (
 	// replicated (DBSIZE, ACL SETUSER), or the server broadcasts them (CLIENT KILL).
 	ScopeCluster Scope = "cluster"
 )
-
-// deriveScope returns the scope that is declared for a command, or else that of its container.
-func (t *Table) deriveScope(s *Spec) Scope {
-	scope, declared := t.scopes[s.FullName()]
-	switch {
-	case declared, s.Parent == nil, s.Keyed():
-		return scope
-	case s.Name == "help":
-		return ScopeConnection
-	}
-	return s.Parent.Scope
-}

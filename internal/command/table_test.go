@@ -84,6 +84,9 @@ func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
 		"this name twice":         func(typ *Type) { typ.Commands[0].Name = "other" },
 		"lower-case letters":      func(typ *Type) { typ.Commands[0].Name = "t size" },
 		"does not come before it": func(typ *Type) { typ.Commands[0].Like = "other" },
+		"needs a Role":            func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Scope: ScopeNode} },
+		"needs a Scope":           func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Role: RoleFrontEnd} },
+		"instead of FlagNoMulti":  func(typ *Type) { typ.Commands[0].Flags |= FlagNoMulti },
 		"declares the group":      func(typ *Type) { typ.Commands[0].Group = "nothing" },
 	} {
 		typ := completeType("t.size")

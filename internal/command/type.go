@@ -65,11 +65,6 @@ type Family struct {
 	// Groups declares the values of Spec.Group that are new in this family.
 	Groups   []Group
 	Commands []*Spec
-	// Access has the full names of the commands whose Access does not follow from their flags.
-	Access map[Access][]string
-	// Scopes has the full names of the commands without keys, separated by spaces. A container stands for
-	// those of its subcommands that are not listed.
-	Scopes map[Scope]string
 }
 
 // Group is a group of commands, as in COMMAND DOCS.

@@ -16,13 +16,13 @@ import (
 // several partitions runs here if it only reads, or if this node is the coordinator.
 func (c *clusterConn) locateAnywhere(r *request.Request) error {
 	e := c.engine
-	forCoordinator := r.ForCoordinator && isJob(r, e.Specs.Migrate)
+	forCoordinator := r.ForCoordinator && isJob(r)
 	if !forCoordinator {
 		err := c.locate(r)
 		switch {
 		case err != request.ErrOnePartition:
 			return err
-		case isJob(r, e.Specs.Migrate):
+		case isJob(r):
 		case !r.Native:
 			return request.ErrCrossSlot
 		default:
@@ -43,13 +43,13 @@ func (c *clusterConn) locateAnywhere(r *request.Request) error {
 }
 
 // isJob reports whether a workspace can execute a request.
-func isJob(r *request.Request, migrate *command.Spec) bool {
+func isJob(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
 	}
 	spec := r.Commands[0].Spec
-	usesKeys := request.RoleInTransaction(spec) == request.OnData && spec.Keyed()
-	usesData := usesKeys || request.UsesDefinitions(spec) || spec == migrate || r.IsReplay()
+	usesKeys := spec.Role == command.RoleOnData && spec.Keyed()
+	usesData := usesKeys || spec.Has(command.UsesDefinitions) || spec.Tag == command.TagMigrate || r.IsReplay()
 	return usesData && !r.Awaits && !r.IsWatch()
 }
 
@@ -94,11 +94,11 @@ func (c *clusterConn) locateCommand(r *request.Request, cmd *request.Command) er
 	case keys.Len() > 0:
 	case cmd.DeletesDocuments():
 		return request.ErrOnePartition
-	case request.UsesDefinitions(spec):
+	case spec.Has(command.UsesDefinitions):
 		c.addKey(database.IndexKey(r.Database))
 		return nil
 	default:
-		if r.Form == request.Single || !request.AboutAllKeys(spec) {
+		if r.Form == request.Single || !spec.Has(command.AboutAllKeys) {
 			return nil
 		}
 		_, err := request.ListedSlot(slots, spec, cmd.Args)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -8,8 +9,8 @@ import (
 
 // executeListing executes the commands that list or count keys.
 func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, error) {
-	switch r.Commands[0].Spec.Name {
-	case "dbsize", "randomkey", "scan", "clusterscan":
+	switch r.Commands[0].Spec.Tag {
+	case command.TagDBSize, command.TagRandomKey, command.TagScan, command.TagClusterScan:
 		return c.afterBatches(r, out, c.list)
 	}
 	// The other commands, such as KEYS, look through whole partitions. That must not block other connections.
@@ -22,19 +23,19 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	cmd := &r.Commands[0]
 	listing := e.NewListing(r.FromReplicas, true)
 	defer func() { out.Position = e.LatestPosition() }()
-	switch cmd.Spec.Name {
-	case "dbsize":
+	switch cmd.Spec.Tag {
+	case command.TagDBSize:
 		n := e.CountKeys(r.Database, listing.Includes)
 		if err := listing.Failure(); err != nil {
 			return err
 		}
 		out.W.Int(n)
 		return nil
-	case "slot-stats":
+	case command.TagSlotStats:
 		return e.SlotStats(out.W, cmd.Args, &r.Caller, listing)
-	case "clusterscan":
+	case command.TagClusterScan:
 		listing.Redirects = true
-	case "countkeysinslot", "getkeysinslot": // any replica of the slot may answer
+	case command.TagCountKeysInSlot, command.TagGetKeysInSlot: // any replica of the slot may answer
 		listing = e.NewListing(true, false)
 	}
 	lister := e.NewLister(listing, r.Caller, c.client)

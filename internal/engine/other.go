@@ -69,15 +69,15 @@ func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, err
 	e := c.engine
 	cmd := &r.Commands[0]
 	switch spec := cmd.Spec; {
-	case spec == e.Specs.Swap:
+	case spec.Tag == command.TagSwapDB:
 		return e.swapDatabases(r, out)
-	case spec == e.Specs.Migrate:
+	case spec.Tag == command.TagMigrate:
 		return c.connectJobs().Migrate(r, c.plan.Target)
-	case request.IsSearch(spec):
+	case spec.IsSearch():
 		return c.executeSearch(r), nil
 	case spec.Kind == command.KindEngine:
 		return e.manageFunctions(r), nil
-	case spec.Name == "flushdb", spec.Name == "flushall":
+	case spec.Tag == command.TagFlushDB, spec.Tag == command.TagFlushAll:
 		db, err := request.FlushedDatabase(spec, cmd.Args, r.Database)
 		if err != nil {
 			return nil, err

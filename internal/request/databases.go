@@ -41,7 +41,7 @@ func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
 		k.stored = database.AppendKey(k.stored, k.Database, *key)
 		*key = k.stored[start:len(k.stored):len(k.stored)]
 	}
-	if keys.Len() == 0 && k.Database != 0 && IsScript(spec) {
+	if keys.Len() == 0 && k.Database != 0 && spec.IsScript() {
 		// A script without keys carries its database in the argument numkeys.
 		args[2] = database.AppendKey(nil, k.Database, args[2])
 	}
@@ -112,7 +112,7 @@ func RewriteMove(table *command.Table, args [][]byte) (Command, *resp.Error) {
 // FlushedDatabase checks the arguments of FLUSHDB or FLUSHALL, and returns the database to empty:
 // selected, or database.All.
 func FlushedDatabase(spec *command.Spec, args [][]byte, selected int) (db int, err *resp.Error) {
-	if spec.Name == "flushall" {
+	if spec.Tag == command.TagFlushAll {
 		selected = database.All
 	}
 	return selected, CheckFlush(args)

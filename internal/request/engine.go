@@ -74,6 +74,7 @@ type Engine interface {
 	UndoneAttempts() uint64
 	KillScript(function bool) error
 	LargestScript() (evict func(), most, ending int64)
+	FindFunction(ctx context.Context, name []byte) (*script.Script, error)
 	RestoreFunctions(ctx context.Context, sources [][]byte) error
 
 	Databases() []wire.DatabaseCount

@@ -63,14 +63,14 @@ type Lister struct {
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 	l.only.Database = l.Database
 	defer l.list.Release(l.Account)
-	switch cmd.Spec.Name {
-	case "keys":
+	switch cmd.Spec.Tag {
+	case command.TagKeys:
 		return l.keys(w, cmd.Args)
-	case "scan":
+	case command.TagScan:
 		return l.scan(w, cmd.Args)
-	case "clusterscan":
+	case command.TagClusterScan:
 		return l.clusterScan(w, cmd.Args)
-	case "randomkey":
+	case command.TagRandomKey:
 		return l.randomKey(w)
 	}
 	return l.slot(w, cmd.Args)

@@ -163,23 +163,14 @@ func (l *KeyList) WriteScan(w *resp.Writer, next uint64) {
 	l.Write(w)
 }
 
-// AboutAllKeys reports whether a command lists, counts or deletes all keys of a database.
-func AboutAllKeys(spec *command.Spec) bool {
-	switch spec.Name {
-	case "keys", "scan", "dbsize", "flushdb", "flushall":
-		return spec.Parent == nil
-	}
-	return false
-}
-
 // ListedSlot returns a slot of the one partition that has all keys which an AboutAllKeys command is
 // about. Example: KEYS {shop}:* is about the slot of "shop".
 func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, error) {
 	var pattern []byte
-	switch spec.Name {
-	case "keys":
+	switch spec.Tag {
+	case command.TagKeys:
 		pattern = args[1]
-	case "scan":
+	case command.TagScan:
 		scan, _ := ParseScan(args) // the command itself reports wrong arguments
 		pattern = scan.Pattern
 	}

@@ -32,7 +32,7 @@ func (m *MonitorLines) Add(from string, c Command, limit int) {
 	if m.full || c.Spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
 		return
 	}
-	if c.Spec.Name == "select" { // as in Redis, its line has the new database
+	if c.Spec.Tag == command.TagSelect { // as in Redis, its line has the new database
 		if db, err := ParseDatabase(c.Args[1]); err == nil {
 			m.Database = db
 		}
@@ -42,7 +42,7 @@ func (m *MonitorLines) Add(from string, c Command, limit int) {
 	for i := range keys.Len() {
 		_, shown[keys.Place(i)] = database.Split(keys.At(i))
 	}
-	if IsScript(c.Spec) { // see Keyspace.StoreKeys
+	if c.Spec.IsScript() { // see Keyspace.StoreKeys
 		_, shown[2] = database.Split(shown[2])
 	}
 	m.Text = fmt.Appendf(m.Text, "[%d %s]", m.Database, from)

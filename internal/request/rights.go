@@ -52,8 +52,8 @@ func (c *Caller) CheckIn(db int, spec *command.Spec, args [][]byte, maxValue int
 // writesToStandby reports whether a command is one with which a follower writes to a standby. Only an administrator
 // may send these. For example, the ops inside a VEGA REPLAY are not checked one by one.
 func writesToStandby(spec *command.Spec, args [][]byte) bool {
-	restoresFunctions := len(args) == 4 && spec.Name == "restore" && spec.FullName() == "function|restore"
-	return isReplay(spec) || (restoresFunctions && bytes.EqualFold(args[3], []byte("replay")))
+	restoresFunctions := len(args) == 4 && spec.Tag == command.TagFunctionRestore
+	return spec.Tag == command.TagVegaReplay || (restoresFunctions && bytes.EqualFold(args[3], []byte("replay")))
 }
 
 // Rights returns the caller's user, or one with all rights if the caller needs no checks.

@@ -20,29 +20,12 @@ import (
 var ErrSearchInMulti = resp.Err(
 	"FT.* commands are not allowed inside a transaction (in redis-py, use pipeline(transaction=False))")
 
-// IsSearch reports whether a command is one of FT.*.
-func IsSearch(spec *command.Spec) bool {
-	return spec.Kind == command.KindEngine && spec.Group == "search"
-}
-
-// IsQuery reports whether a command reads an index: FT.SEARCH, FT.AGGREGATE or FT.INFO.
-func IsQuery(spec *command.Spec) bool {
-	switch spec.Name {
-	case "ft.search", "ft.aggregate", "ft.info":
-		return true
-	}
-	return false
-}
-
-// UsesDefinitions reports whether a command is one of FT.*, but not a query.
-func UsesDefinitions(spec *command.Spec) bool { return IsSearch(spec) && !IsQuery(spec) }
-
 // DeletesDocuments reports whether a command is FT.DROPINDEX with DD, or FT.DROP without KEEPDOCS.
 func (c *Command) DeletesDocuments() bool {
-	switch c.Spec.Name {
-	case "ft.dropindex":
+	switch c.Spec.Tag {
+	case command.TagFTDropIndex:
 		return len(c.Args) == 3 && resp.EqualFold(c.Args[2], "dd")
-	case "ft.drop": // old clients send an empty argument in place of KEEPDOCS
+	case command.TagFTDrop: // old clients send an empty argument in place of KEEPDOCS
 		return len(c.Args) == 2 || (len(c.Args) == 3 && len(c.Args[2]) == 0)
 	}
 	return false

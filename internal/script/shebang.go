@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -16,6 +17,13 @@ type Flags struct {
 	AllowStale     bool // it may run on a replica with old data
 	NoCluster      bool // it refuses to run in a cluster
 	AllowCrossSlot bool // it may use keys of several slots
+}
+
+// FlagsOf returns the flags in the first line of a script, or none if that line is invalid.
+func FlagsOf(source []byte) Flags {
+	firstLine := source[:bytes.IndexByte(source, '\n')+1]
+	flags, _, _ := parseShebang(string(firstLine))
+	return flags
 }
 
 // parseShebang returns the flags, and the source with an empty first line in their place.

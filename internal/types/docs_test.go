@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -83,14 +83,14 @@ func TestSyntax_ArgumentsHaveTypesThatRedisKnows(t *testing.T) {
 	}
 }
 
-func TestAllowLists_NameEachCommandOnce(t *testing.T) {
-	seen := map[string]bool{}
-	for _, names := range catalog.Commands().Access {
-		for _, name := range names {
-			if types.Table().Find(name) == nil || seen[name] {
-				t.Errorf("%s is unknown, or listed twice", name)
-			}
-			seen[name] = true
+func TestTags_NameOneCommandEach(t *testing.T) {
+	owners := map[command.Tag]int{}
+	for id := range types.Table().MaxID() + 1 {
+		owners[types.Table().ByID(uint16(id)).Tag]++
+	}
+	for tag := command.TagHelp + 1; int(tag) < len(owners); tag++ {
+		if owners[tag] != 1 {
+			t.Errorf("%d commands have the tag %d, want 1", owners[tag], tag)
 		}
 	}
 }

@@ -60,54 +60,33 @@ func describe(name string, s *command.Spec) string {
 	maps.DeleteFunc(traits, func(_ string, has bool) bool { return !has })
 	line := fmt.Sprintln(name, "|", strings.Join(s.Flags.Names(), " "),
 		"|", strings.Join(s.AllCategories(), " "),
-		"|", accessNames[s.Access], roleOf(s), s.Scope,
+		"|", accessNames[s.Access], s.Role, s.Scope,
 		"|", strings.Join(slices.Sorted(maps.Keys(traits)), " "))
 	return strings.Join(strings.Fields(line), " ")
 }
 
-// The rest of this file repeats the rules that are private to the front end, the proxy and the engine.
-
-func among(name, names string) bool { return slices.Contains(strings.Fields(names), name) }
-
-func roleOf(s *command.Spec) string {
-	if among(s.FullName(), "exec discard multi watch quit reset") {
-		return "control"
-	}
-	return []string{"refused", "on-data", "anywhere", "front-end"}[request.RoleInTransaction(s)]
-}
-
 func traitsOf(s *command.Spec) map[string]bool {
-	name := s.FullName()
 	alone := request.Request{Commands: []request.Command{{Spec: s}}}
-	publishes := among(s.Name, "publish spublish")
-	subscribes := strings.HasSuffix(s.Name, "subscribe")
-	engineWrite := s.Kind == command.KindEngine && s.Flags&command.FlagReadOnly == 0
-	onData := s.Kind == command.KindRead || s.Kind == command.KindWrite
-	answered := among(name, "ping echo time lastsave wait waitaof info cluster|keyslot select randomkey move command") ||
-		(strings.HasPrefix(name, "command|") && s.Name != "help")
-	executable := onData || answered || publishes || request.AboutAllKeys(s)
 	return map[string]bool{
-		"may-write":        s.Flags&command.FlagWrite != 0 || engineWrite || publishes || s.Name == "exec",
-		"plain-read":       alone.CannotWrite(),
-		"not-in-script":    s.Flags&command.FlagNoScript != 0 || !executable,
-		"while-subscribed": subscribes || among(s.Name, "ping quit reset"),
-		"subscribes":       subscribes,
-		"publishes":        publishes,
-		"channels":         s.ChannelsOf(make([][]byte, 3)) != nil,
-		"databases":        among(name, "select swapdb move copy"),
-		"all-keys":         request.AboutAllKeys(s),
-		"ends-transaction": among(s.Name, "exec discard reset quit"),
-		"never-paused":     strings.HasPrefix(name, "client|"),
-		"unbatched":        strings.HasPrefix(name, "vega|"),
-		"envelope":         request.IsEnvelope(s),
-		"script":           request.IsScript(s),
-		"query":            request.IsQuery(s),
-		"definitions":      request.UsesDefinitions(s),
-		"returns-data":     s.ReturnsData || (s.Kind == command.KindWrite && strings.HasPrefix(s.Name, "get")),
-		"json-reply":       among(name, "json.get json.mget json.arrpop json.numincrby json.nummultby"),
-		"text-reply": among(name, "info lolwut client|info client|list cluster|info cluster|nodes "+
-			"latency|doctor memory|doctor vega|info"),
-		"needs-node": among(name, "save bgsave bgrewriteaof lastsave acl|setuser acl|deluser acl|save acl|load "+
-			"cluster|slot-stats sentinel|failover sync shutdown"),
+		"may-write":        alone.MayWrite(),
+		"plain-read":       alone.IsPlainRead(),
+		"not-in-script":    s.Flags&command.FlagNoScript != 0,
+		"channels":         s.FindChannels != nil,
+		"databases":        s.FindDatabases != nil,
+		"script":           s.IsScript(),
+		"returns-data":     s.ReturnsData,
+		"while-subscribed": s.Has(command.WhileSubscribed),
+		"subscribes":       s.Has(command.Subscribes),
+		"publishes":        s.Has(command.Publishes),
+		"all-keys":         s.Has(command.AboutAllKeys),
+		"ends-transaction": s.Has(command.EndsTransaction),
+		"never-paused":     s.Has(command.NeverPaused),
+		"unbatched":        s.Has(command.Unbatched),
+		"envelope":         s.Has(command.Envelope),
+		"query":            s.Has(command.QueriesIndex),
+		"definitions":      s.Has(command.UsesDefinitions),
+		"json-reply":       s.Has(command.JSONReply),
+		"text-reply":       s.Has(command.TextReply),
+		"needs-node":       s.Has(command.NeedsNode),
 	}
 }

@@ -15,5 +15,6 @@
 // Other tests check the documentation. Links must have a target, and tests named on a page must exist.
 // docs/reliability.md must list every fault with a command that runs its tests.
 // style_test.go limits the length of lines and the effects of one statement.
+// commands_test.go rejects code that compares the name or group of a command with a string.
 // A test is named Test<Subject>_<Promise>.
 package archtest

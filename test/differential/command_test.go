@@ -17,9 +17,16 @@ import (
 // infoDifferences are the words in the reply of COMMAND INFO that may differ, for commands whose
 // names begin with a prefix.
 var infoDifferences = []struct{ prefixes, words, why string }{
-	{"slowlog| pubsub|", "noscript", "scripts cannot call them"},
-	{"cluster|", "loading", "they wait until the data is loaded"},
+	{"slowlog| cluster| asking readonly readwrite swapdb migrate memory|purge", "noscript", "scripts cannot call them"},
+	{"auth hello monitor replconf client|tracking client|caching client|reply acl|load acl|save acl|setuser acl|deluser",
+		"no_multi", "they would have to change the commands after them"},
+	{"swapdb migrate function| cluster|countkeysinslot cluster|getkeysinslot cluster|slot-stats",
+		"no_multi", "they cannot be part of a commit"},
+	{"cluster| watch", "loading", "they wait until the data is loaded"},
+	{"acl| client| config| slowlog| latency| monitor lastsave replconf shutdown",
+		"loading", "the commands of administrators wait for the stored users"},
 	{"subscribe psubscribe ssubscribe", "denyoom", "buffer-limit bounds subscriptions"},
+	{"restore-asking", "asking", "VegaDB never sends ASK"},
 }
 
 func mayDiffer(name, word string) bool {

@@ -183,7 +183,7 @@ func TestScope_IsDeclaredForEveryCommandWithoutKeys(t *testing.T) {
 		})
 		switch {
 		case spec.Scope == "":
-			t.Errorf("%s has no scope: add it to scopes in internal/command/catalog", name)
+			t.Errorf("%s has no scope: declare it in its Spec", name)
 		case spec.Scope == command.ScopeCluster && spec.Access.Changes() && !probed && provenElsewhere[name] == "":
 			t.Errorf("%s changes the cluster, so it needs a scopeProbe", name)
 		}

@@ -11,9 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// jsonCommands reply with strings that are JSON even if they are no object or array. Read only.
-var jsonCommands = []string{"json.get", "json.mget", "json.arrpop", "json.numincrby", "json.nummultby"}
-
 // kindJSON is the Kind of a string that indentJSON has prepared for people. RESP has no such type.
 const kindJSON = 'j'
 

@@ -94,10 +94,12 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	}
 
 	// Inside MULTI, every command has the single reply QUEUED.
-	name := strings.ToLower(words[0])
-	endless := !r.inMulti && slices.Contains([]string{"subscribe", "psubscribe", "ssubscribe", "monitor"}, name)
+	runsNow := spec != nil && !r.inMulti
+	subscribes := runsNow && spec.Has(command.Subscribes) && spec.FindChannels != nil
+	unsubscribes := runsNow && spec.Has(command.Subscribes) && !subscribes
+	endless := subscribes || (runsNow && spec.Tag == command.TagMonitor)
 	repliesLeft := 1
-	if !r.inMulti && strings.HasSuffix(name, "unsubscribe") {
+	if unsubscribes {
 		repliesLeft = max(1, len(words)-1) // one for each channel
 	}
 	for first := true; repliesLeft > 0 || endless; first = false {
@@ -106,7 +108,7 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 			return a.lost(ctx, spec, err)
 		}
 		isPush := reply.Kind == '>'
-		if !isPush || strings.HasSuffix(name, "subscribe") {
+		if !isPush || subscribes || unsubscribes {
 			repliesLeft--
 		}
 		if !isPush && !endless && a.track(words, &reply) != nil {
@@ -144,34 +146,33 @@ func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Va
 
 // waits reports whether a command has its own time limit.
 func waits(spec *command.Spec) bool {
-	return spec != nil && (spec.Flags&command.FlagBlocking != 0 || strings.HasPrefix(spec.Name, "wait"))
+	return spec != nil && spec.Flags&command.FlagBlocking != 0
 }
 
-// mayWrite reports whether a command can change data or settings.
-func mayWrite(spec *command.Spec) bool {
-	if spec == nil {
+// hasEffects reports whether a command can change data, settings or other clients.
+func hasEffects(spec *command.Spec) bool {
+	if spec == nil { // a newer server may know the command
 		return true
-	} // a newer server may know the command
-	flagged := spec.Flags&(command.FlagWrite|command.FlagAdmin) != 0 && spec.Name != "monitor"
-	return flagged || spec.Kind == command.KindEngine || spec.Name == "exec" || spec.Name == "publish"
+	}
+	return spec.Access.Changes() && spec.Tag != command.TagMonitor
 }
 
 // lost closes a connection on which a command got no reply, and returns the error for the user.
 func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 	r := &a.remote
-	is := func(name string) bool { return spec != nil && spec.Name == name }
-	queuing := r.inMulti && !is("exec")
+	is := func(tag command.Tag) bool { return spec != nil && spec.Tag == tag }
+	queuing := r.inMulti && !is(command.TagExec)
 	wasInTransaction := r.inTransaction()
 	r.close()
 	timedOut := errors.Is(cause, os.ErrDeadlineExceeded)
 	interrupted := ctx.Err() != nil
 	closedByServer := !timedOut && !interrupted
-	if is("shutdown") && !queuing && closedByServer {
+	if is(command.TagShutdown) && !queuing && closedByServer {
 		return nil // a server that stops does not reply
 	}
 	e := &explanation{Exit: exitUnreachable, Status: "UNAVAILABLE", endsScript: true}
 	e.Message = fmt.Sprintf("the connection to %s was lost: %s", r.address, deepest(cause))
-	safeToInterrupt := (waits(spec) || !mayWrite(spec)) && !wasInTransaction
+	safeToInterrupt := (waits(spec) || !hasEffects(spec)) && !wasInTransaction
 	switch {
 	case interrupted && safeToInterrupt:
 		return ctx.Err()
@@ -184,7 +185,7 @@ func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 		e.Message = fmt.Sprintf("no reply from %s within %s", r.address, a.timeout)
 	}
 	switch {
-	case mayWrite(spec) && !queuing:
+	case hasEffects(spec) && !queuing:
 		e.Exit = exitUnknown
 		e.Status = "UNKNOWN_OUTCOME"
 		e.Message += "; the command may or may not have taken effect"

@@ -122,12 +122,12 @@ func isRedisCommand(root *cobra.Command, words []string) bool {
 	switch {
 	case own == nil || spec == nil:
 		return own == nil && !strings.HasPrefix(words[0], "__complete")
-	case spec.Name == "dump":
-		return words[0] != spec.Name
-	case spec.Name == "scan":
+	case own.Name() == "dump":
+		return words[0] != own.Name()
+	case own.Name() == "scan":
 		return hasArguments(words, 1)
-	case spec.Name == "restore":
-		return words[0] != spec.Name || hasArguments(words, 2)
+	case own.Name() == "restore":
+		return words[0] != own.Name() || hasArguments(words, 2)
 	}
 	return length == 2 && (subcommand(own, words[1]) == nil || words[1] != strings.ToLower(words[1]))
 }

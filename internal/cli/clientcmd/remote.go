@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -186,31 +187,34 @@ func prepare(conn *redis.Conn, commands [][]string) error {
 // and a new connection gets it again.
 func (s *session) track(words []string, reply *resp.Value) error {
 	r := &s.remote
-	name := strings.ToLower(words[0])
-	endsTransaction := (name == "exec" || name == "discard") && !isArityError(reply)
+	var tag command.Tag
+	if spec, _ := specOf(words); spec != nil {
+		tag = spec.Tag
+	}
+	endsTransaction := (tag == command.TagExec || tag == command.TagDiscard) && !isArityError(reply)
 	switch {
 	case r.inMulti && endsTransaction:
 		s.endTransaction(reply.Elements)
 	case reply.Err() != nil:
-	case name == "reset":
+	case tag == command.TagReset:
 		s.conn.database = 0
 		s.logInAs("", "")
 		s.remote.close()
-	case r.inMulti && name == "select":
+	case r.inMulti && tag == command.TagSelect:
 		r.queued = append(r.queued, words)
 	case r.inMulti:
 		r.queued = append(r.queued, nil)
-	case name == "multi":
+	case tag == command.TagMulti:
 		r.inMulti = true
-	case name == "watch", name == "unwatch":
-		r.watching = name == "watch"
-	case name == "select":
+	case tag == command.TagWatch, tag == command.TagUnwatch:
+		r.watching = tag == command.TagWatch
+	case tag == command.TagSelect:
 		s.selected(words)
-	case name == "auth" && len(words) == 2:
+	case tag == command.TagAuth && len(words) == 2:
 		return s.loggedIn("", words[1])
-	case name == "auth" && len(words) == 3:
+	case tag == command.TagAuth && len(words) == 3:
 		return s.loggedIn(words[1], words[2])
-	case name == "hello" && len(words) > 1:
+	case tag == command.TagHello && len(words) > 1:
 		s.replies.version, _ = strconv.Atoi(words[1]) // the server has accepted the number
 		for i := 2; i+2 < len(words); i += 2 {
 			if strings.EqualFold(words[i], "auth") {

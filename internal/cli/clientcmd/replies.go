@@ -33,16 +33,10 @@ func (f *replyFormat) choose(terminal, asJSON bool) {
 	}
 }
 
-// textCommands reply with lines for people, which are printed without quotes. Read only.
-var textCommands = []string{
-	"info", "lolwut", "client|info", "client|list", "cluster|info", "cluster|nodes", "latency|doctor",
-	"latency|graph", "memory|doctor", "memory|malloc-stats", "vega|info",
-}
-
 // formatReply returns a reply as it is printed. It may change v. spec may be nil.
 func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	f := &a.replies
-	ofTextCommand := spec != nil && slices.Contains(textCommands, spec.FullName())
+	ofTextCommand := spec != nil && spec.Has(command.TextReply)
 	isText := v.Kind == '=' || (v.Kind == '$' && ofTextCommand)
 	switch {
 	case a.json:
@@ -54,12 +48,12 @@ func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	case f.raw:
 		return append(appendRaw(nil, v, f.between), f.after...)
 	}
-	if spec != nil && (spec.Name == "ft.search" || spec.Name == "ft.aggregate") {
+	if spec != nil && (spec.Tag == command.TagFTSearch || spec.Tag == command.TagFTAggregate) {
 		if table, ok := a.layout().searchTable(v); ok {
 			return []byte(table)
 		}
 	}
-	indentJSON(v, spec != nil && slices.Contains(jsonCommands, spec.Name))
+	indentJSON(v, spec != nil && spec.Has(command.JSONReply))
 	return appendReadable(nil, v, "", a.outStyle())
 }
 

@@ -14,32 +14,35 @@ func WriteCommand(t *command.Table, w *resp.Writer, args [][]byte) {
 		writeInfoOfAll(t, w)
 		return
 	}
-	names := args[2:]
-	switch container := t.Lookup(args[0]); container.Sub(args[1]).Name {
-	case "count":
-		w.Count(len(t.All()))
-	case "docs":
-		writeDocsOf(t, w, names)
-	case "getkeys":
-		writeKeysOf(t, w, names, false)
-	case "getkeysandflags":
-		writeKeysOf(t, w, names, true)
-	case "info":
-		if len(names) == 0 {
-			writeInfoOfAll(t, w)
+	sub := t.Lookup(args[0]).Sub(args[1])
+	if sub.Tag == command.TagHelp {
+		WriteHelp(w, sub.Parent)
+		return
+	}
+	commandHandlers[sub.Name](t, w, args[2:])
+}
+
+// commandHandlers execute the subcommands of COMMAND. Read only.
+var commandHandlers = map[string]func(t *command.Table, w *resp.Writer, args [][]byte){
+	"count":           func(t *command.Table, w *resp.Writer, _ [][]byte) { w.Count(len(t.All())) },
+	"docs":            writeDocsOf,
+	"getkeys":         func(t *command.Table, w *resp.Writer, args [][]byte) { writeKeysOf(t, w, args, false) },
+	"getkeysandflags": func(t *command.Table, w *resp.Writer, args [][]byte) { writeKeysOf(t, w, args, true) },
+	"info":            writeInfoOf,
+	"list":            writeList,
+}
+
+func writeInfoOf(t *command.Table, w *resp.Writer, names [][]byte) {
+	if len(names) == 0 {
+		writeInfoOfAll(t, w)
+		return
+	}
+	w.Array(len(names))
+	for _, name := range names {
+		if w.Exceeded() {
 			return
 		}
-		w.Array(len(names))
-		for _, name := range names {
-			if w.Exceeded() {
-				return
-			}
-			WriteInfo(w, t.Find(string(name)))
-		}
-	case "list":
-		writeList(t, w, names)
-	case "help":
-		WriteHelp(w, container)
+		WriteInfo(w, t.Find(string(name)))
 	}
 }
 

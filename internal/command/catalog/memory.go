@@ -9,6 +9,7 @@ import (
 func memoryCommands() []*command.Spec {
 	return []*command.Spec{{
 		Name: "memory", Group: "server", Since: "4.0.0",
+		Scope: command.ScopeNode, Role: command.RoleFrontEnd,
 		Summary: "Commands about memory.",
 		Subs: []*command.Spec{
 			{
@@ -21,14 +22,16 @@ func memoryCommands() []*command.Spec {
 			{
 				Name: "stats", Complexity: "O(1)",
 				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
+				Access:  command.AccessRead,
 				Summary: "Describes how the server uses memory.",
 			},
 			{
 				Name: "doctor", Like: "stats",
+				Access: command.AccessRead, Traits: command.TextReply,
 				Summary: "Tells whether the server needs more memory.",
 			},
 			{
-				Name: "purge", Complexity: "O(N), N being the size of the Go heap",
+				Name: "purge", Flags: command.FlagNoScript, Complexity: "O(N), N being the size of the Go heap",
 				Tips:    tipsAllShardsSucceed,
 				Summary: "Returns unused memory to the operating system. The server also does this automatically.",
 			},

@@ -16,25 +16,30 @@ func monitoringCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "role", Flags: notInScripts | command.FlagFast, Categories: "admin dangerous", Since: "2.8.12",
+			Scope: command.ScopeNode, Role: command.RoleFrontEnd, Access: command.AccessRead,
 			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
 		},
 		{
 			Name: "monitor", Flags: admin, Since: "1.0.0", Complexity: "O(1)",
+			Scope: command.ScopeNode, Role: command.RoleRefused, Tag: command.TagMonitor,
 			Summary: "Shows each command that RESP clients of this node execute, from now on.",
 		},
 		{
 			Name: "slowlog", Since: "2.2.12", SubFlags: admin,
+			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
 			Summary: "Commands about the last commands that were slow: by default, 100 ms or more.",
 			Subs: []*command.Spec{
 				{
 					Name:       "get",
 					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
+					Access:  command.AccessInspect,
 					Summary: "Returns the last slow commands; by default, without their arguments.",
 					Tips:    "request_policy:all_nodes nondeterministic_output",
 				},
 				{
 					Name: "len", Complexity: "O(1)",
 					Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+					Access:  command.AccessInspect,
 					Summary: "Returns the number of slow commands that the server remembers.",
 				},
 				{
@@ -47,16 +52,19 @@ func monitoringCommands() []*command.Spec {
 		},
 		{
 			Name: "latency", Since: "2.8.13", SubFlags: admin,
+			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
 			Summary: "Commands about latency.",
 			Subs:    latencySubcommands(),
 		},
 		{
 			Name: "commandlog", Since: "8.1.0", SubFlags: admin,
+			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
 			Summary: "Commands about the last commands that were slow, or had a large request or reply.",
 			Subs:    commandLogSubcommands(),
 		},
 		{
 			Name: "hotkeys", Since: "8.6.0", SubFlags: forAdmins,
+			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
 			Summary: "Commands that find the keys on which RESP clients of this node spend most time or bytes.",
 			Subs:    hotKeysSubcommands(),
 		},
@@ -70,11 +78,13 @@ func commandLogSubcommands() []*command.Spec {
 		{
 			Name:       "get",
 			Complexity: "O(N), N being the number of entries", Syntax: "count:integer " + kind,
+			Access:  command.AccessInspect,
 			Summary: "Returns the last commands of a log; with -1, all. The log SLOW is that of SLOWLOG.",
 			Tips:    "request_policy:all_nodes nondeterministic_output",
 		},
 		{
 			Name: "len", Complexity: "O(1)", Syntax: kind,
+			Access:  command.AccessInspect,
 			Summary: "Returns the number of commands in a log.",
 			Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 		},
@@ -103,6 +113,7 @@ func hotKeysSubcommands() []*command.Spec {
 		{
 			Name: "get", Complexity: "O(1)",
 			Tips:    "nondeterministic_output request_policy:special response_policy:special",
+			Access:  command.AccessInspect,
 			Summary: "Returns the totals, and the keys with most time and most bytes.",
 		},
 		{
@@ -118,10 +129,12 @@ func latencySubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "latest", Complexity: "O(1)", Tips: tips,
+			Access:  command.AccessInspect,
 			Summary: "Returns the latest and the longest slow command, as the event command.",
 		},
 		{
 			Name: "history", Complexity: "O(1)", Syntax: "event", Tips: tips,
+			Access:  command.AccessInspect,
 			Summary: "Returns the times of the event command and how long each took, in milliseconds.",
 		},
 		{
@@ -132,10 +145,12 @@ func latencySubcommands() []*command.Spec {
 		{
 			Name: "histogram", Since: "7.0.0",
 			Complexity: "O(N), N being the number of commands", Syntax: "[command...]", Tips: tips,
+			Access:  command.AccessInspect,
 			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
 		},
 		{
 			Name: "doctor", Complexity: "O(1)", Tips: tips,
+			Access: command.AccessInspect, Traits: command.TextReply,
 			Summary: "Describes the slow commands in a sentence.",
 		},
 		command.HelpSubcommand("2.8.13"),
@@ -154,12 +169,14 @@ func waitCommands() []*command.Spec {
 			Tips:       "request_policy:all_shards response_policy:agg_min",
 			Flags:      command.FlagBlocking,
 			Categories: "-keyspace connection",
-			Summary:    "Waits until replicas have this connection's writes, and returns how many do.",
+			Scope:      command.ScopeConnection, Role: command.RoleAnywhere, Access: command.AccessRead,
+			Summary: "Waits until replicas have this connection's writes, and returns how many do.",
 		},
 		{
 			Name: "waitaof", Like: "wait",
 			Since:  "7.2.0",
 			Syntax: "numlocal:integer numreplicas:integer timeout:integer",
+			Role:   command.RoleOnData, Access: command.AccessRead,
 			Summary: "Waits until this connection's writes are on the disk, " +
 				"and returns on how many nodes they are: leaders (0 or 1), and replicas.",
 		},

@@ -15,11 +15,13 @@ func scriptCommands() []*command.Spec {
 			Name: "eval", Kind: command.KindEngine, Flags: flags,
 			FindKeys: keysAfterCount(1), KeySpecs: writes,
 			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
+			Role: command.RoleOnData, Access: command.AccessRun, Traits: command.ScriptBySource,
 			Summary: "Executes a Lua script.",
 		},
 		{
 			Name: "evalsha", Like: "eval",
-			Syntax:  "sha1 numkeys:integer [key...] [arg...]",
+			Syntax: "sha1 numkeys:integer [key...] [arg...]",
+			Access: command.AccessRun, Traits: command.ScriptByDigest,
 			Summary: "Executes a Lua script that the server has, by its SHA-1 digest.",
 		},
 		{
@@ -32,25 +34,30 @@ func scriptCommands() []*command.Spec {
 		{
 			Name: "evalsha_ro", Like: "eval_ro",
 			Syntax:  "sha1 numkeys:integer [key...] [arg...]",
+			Traits:  command.ScriptByDigest,
 			Summary: "Executes a Lua script that may only read, by its SHA-1 digest.",
 		},
 		{
 			Name: "fcall", Like: "eval",
 			Since: "7.0.0", Complexity: "Depends on the function", Syntax: "function numkeys:integer [key...] [arg...]",
+			Access: command.AccessRun, Traits: command.CallsFunction,
 			Summary: "Calls a function of a library.",
 		},
 		{
 			Name: "fcall_ro", Like: "eval_ro",
 			Complexity: "Depends on the function", Syntax: "function numkeys:integer [key...] [arg...]",
+			Traits:  command.CallsFunction,
 			Summary: "Calls a function of a library that may only read.",
 		},
 		{
 			Name: "function", Since: "7.0.0", SubFlags: command.FlagNoScript,
+			Scope: command.ScopeCluster, Role: command.RoleRefused,
 			Summary: "Commands about the libraries of functions, which all nodes of a cluster have.",
 			Subs:    functionSubcommands(),
 		},
 		{
 			Name: "script", Since: "2.6.0", SubFlags: command.FlagNoScript,
+			Scope: command.ScopeCluster, Role: command.RoleFrontEnd,
 			Summary: "Commands about the scripts that the server has.",
 			Subs:    scriptSubcommands(),
 		},
@@ -63,6 +70,7 @@ func scriptSubcommands() []*command.Spec {
 		{
 			Name: "debug", Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "mode:(YES | SYNC | NO)",
+			Scope: command.ScopeConnection, Access: command.AccessRead,
 			Summary: "Refuses to debug scripts.",
 		},
 		{
@@ -70,13 +78,15 @@ func scriptSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the number of digests",
 			Tips:       "request_policy:all_shards response_policy:agg_logical_and",
 			Syntax:     "sha1...",
-			Summary:    "Returns whether the server has scripts, by their SHA-1 digests.",
+			Role:       command.RoleOnData, Access: command.AccessRead,
+			Summary: "Returns whether the server has scripts, by their SHA-1 digests.",
 		},
 		{
 			Name:       "flush",
 			Complexity: "O(N), N being the number of scripts",
 			Tips:       tipsAllNodesSucceed,
 			Syntax:     "[flush-type:(ASYNC | SYNC)]",
+			Role:       command.RoleOnData,
 			Summary:    "Removes all scripts from the server.",
 		},
 		{
@@ -90,12 +100,14 @@ func scriptSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the length of the script",
 			Tips:       tipsAllNodesSucceed,
 			Syntax:     "script",
-			Summary:    "Compiles a script for EVALSHA and returns its SHA-1 digest.",
+			Role:       command.RoleOnData, Access: command.AccessRun,
+			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
 		{
 			Name: "show", Since: "8.0.0",
 			Complexity: "O(N), N being the length of the script",
 			Syntax:     "sha1",
+			Access:     command.AccessRead,
 			Summary:    "Returns the source of a script that the server has.",
 		},
 		command.HelpSubcommand("5.0.0"),
@@ -109,11 +121,13 @@ func functionSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the number of libraries",
 			Tips:       tipsAllShardsSucceed,
 			Syntax:     "library-name",
+			Access:     command.AccessLibrary,
 			Summary:    "Deletes a library with its functions.",
 		},
 		{
 			Name: "dump", Kind: command.KindEngine,
 			Complexity: "O(N), N being the size of all libraries",
+			Access:     command.AccessRead,
 			Summary:    "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
 		},
 		{
@@ -126,6 +140,7 @@ func functionSubcommands() []*command.Spec {
 			Name: "kill", Flags: command.FlagAllowBusy,
 			Complexity: "O(N), N being the number of running scripts",
 			Tips:       "request_policy:all_shards response_policy:one_succeeded",
+			Role:       command.RoleFrontEnd,
 			Summary:    "Ends the function that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
@@ -133,6 +148,7 @@ func functionSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the number of functions",
 			Tips:       tipsAnyOrder,
 			Syntax:     "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+			Access:     command.AccessRead,
 			Summary:    "Returns the libraries with their functions.",
 		},
 		{
@@ -141,17 +157,20 @@ func functionSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the size of all libraries",
 			Tips:       tipsAllShardsSucceed,
 			Syntax:     "[REPLACE] function-code",
+			Access:     command.AccessLibrary,
 			Summary:    "Adds a library and returns its name.",
 		},
 		{
 			Name: "restore", Like: "load",
 			Syntax:  "serialized-value [policy:(FLUSH | APPEND | REPLACE)]",
+			Tag:     command.TagFunctionRestore,
 			Summary: "Adds the libraries that FUNCTION DUMP has returned.",
 		},
 		{
 			Name: "stats", Kind: command.KindEngine, Flags: command.FlagAllowBusy,
 			Complexity: "O(N), N being the number of running scripts",
 			Tips:       "nondeterministic_output request_policy:all_shards response_policy:special",
+			Scope:      command.ScopeNode, Access: command.AccessRead, Tag: command.TagFunctionStats,
 			Summary: "Returns the function that has run for the longest time, " +
 				"and the number of libraries and functions.",
 		},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -15,13 +16,12 @@ func NameOf(r *request.Request) string {
 		return "transaction"
 	}
 	c := r.Commands[0]
-	name := strings.ToUpper(c.Spec.FullName())
 	switch {
-	case !request.IsScript(c.Spec):
-		return name
-	case strings.HasPrefix(name, "FCALL"):
+	case !c.Spec.IsScript():
+		return strings.ToUpper(c.Spec.FullName())
+	case c.Spec.Has(command.CallsFunction):
 		return fmt.Sprintf("function %.64s", c.Args[1])
-	case strings.HasPrefix(name, "EVALSHA"):
+	case c.Spec.Has(command.ScriptByDigest):
 		return "script " + strings.ToLower(string(c.Args[1][:min(len(c.Args[1]), digits)]))
 	}
 	sum := sha1.Sum(c.Args[1])

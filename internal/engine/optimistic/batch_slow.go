@@ -122,7 +122,7 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	control := &b.scriptRun.Control
 	run.Function = ""
 	run.Command = call.Args
-	if callsFunction(call.Spec) {
+	if call.Spec.Has(command.CallsFunction) {
 		run.Function = s.Digest()
 	}
 	run.Account = &b.budget.account

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -39,13 +38,14 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	var s *script.Script
 	var err error
 	switch {
-	case callsFunction(cmd.Spec): // as in Redis, a missing function is reported before a wrong number of keys
+	case cmd.Spec.Has(command.CallsFunction):
+		// As in Redis, a missing function is reported before a wrong number of keys.
 		s, err = e.Functions.Find(e.Ctx, args[1])
 		if errors.Is(invalid, request.ErrNotInteger) {
 			invalid = errBadKeyNumber
 		}
 	case invalid != nil:
-	case strings.HasPrefix(cmd.Spec.Name, "evalsha"):
+	case cmd.Spec.Has(command.ScriptByDigest):
 		// The script is looked up only now, because an EVAL earlier in the pipeline may have loaded it.
 		s = e.Scripts.Find(args[1])
 		if s != nil {
@@ -99,9 +99,6 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.allowOOM = false
 	return err
 }
-
-// callsFunction reports whether a command is FCALL or FCALL_RO.
-func callsFunction(spec *command.Spec) bool { return strings.HasPrefix(spec.Name, "fcall") }
 
 // compile returns the script with this source from the cache, or compiles it.
 func (ws *workspace) compile(source []byte) (*script.Script, error) {

@@ -1,6 +1,7 @@
 package optimistic
 
 import (
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -14,7 +15,7 @@ type localSource struct{ *batch }
 // executeUndeclared implements source. RANDOMKEY may return any key that other clients see, so it needs no
 // reservation.
 func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
-	if cmd.Spec.Name != "randomkey" {
+	if cmd.Spec.Tag != command.TagRandomKey {
 		return s.copySet.executeUndeclared(w, cmd)
 	}
 	return s.ws.list(w, cmd, s.runner.NewListing(false, false))

@@ -139,7 +139,7 @@ func (s *partitionSource) executeUndeclared(w *resp.Writer, cmd request.Command)
 	switch {
 	case cmd.Spec.Kind == command.KindWrite:
 		return s.writeWithPatterns(w, cmd, true)
-	case cmd.Spec.Name == "randomkey" && s.runner.Slots.Load().Len() > 1:
+	case cmd.Spec.Tag == command.TagRandomKey && s.runner.Slots.Load().Len() > 1:
 		return s.needsCoordinator()
 	}
 	return s.localSource.executeUndeclared(w, cmd)

@@ -139,7 +139,7 @@ func (x *executor) runCommands(r *request.Request) {
 
 // isWatch reports whether a request is the one by which WATCH gets the versions of its keys.
 func (x *executor) isWatch(r *request.Request) bool {
-	return r.IsWatch() && r.Form == request.Single && r.Commands[0].Spec == x.service.Specs.Version
+	return r.IsWatch() && r.Form == request.Single && r.Commands[0].Spec.Tag == command.TagVegaVersion
 }
 
 func (x *executor) runSingle(r *request.Request) {
@@ -164,7 +164,7 @@ func (x *executor) runCommand(cmd *request.Command) {
 	if !spec.ShortRead {
 		seed = rand.Uint64() | 1
 	}
-	x.counts = spec != x.service.Specs.Version && !spec.Uncounted
+	x.counts = spec.Tag != command.TagVegaVersion && !spec.Uncounted
 	x.call.Read(spec, cmd.Args, x.out.W, x, x.now, seed)
 	if x.shortReply && x.call.Refusal() == command.ErrReplyLimit {
 		x.stopped = true

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -57,7 +58,8 @@ type search struct {
 func (s *Service) newSearch(r *request.Request, client request.Client, a action) *search {
 	cmd := &r.Commands[0]
 	q := question{
-		action: a, database: r.Database, aggregate: cmd.Spec.Name == "ft.aggregate", args: resp.Words(cmd.Args[2:]),
+		action: a, database: r.Database, aggregate: cmd.Spec.Tag == command.TagFTAggregate,
+		args: resp.Words(cmd.Args[2:]),
 	}
 	return &search{Service: s, question: q, command: r, client: client}
 }
@@ -66,7 +68,7 @@ func (s *Service) newSearch(r *request.Request, client request.Client, a action)
 func (s *Service) Execute(r *request.Request, client request.Client, out *request.Reply) error {
 	c := s.newSearch(r, client, actionRows)
 	c.w = out.W
-	if r.FirstSpec().Name == "ft.info" {
+	if r.FirstSpec().Tag == command.TagFTInfo {
 		c.action = actionSummary
 	}
 	err := c.run(min(cmp.Or(rows.Timeout(c.aggregate, c.args), defaultTimeout), maxTimeout))

@@ -30,43 +30,52 @@ type Check func(*schema.Schema) error
 // and args are the arguments after that, which have passed the check of their number. check is called for each
 // index that the command concerns. After an error, the Set must be discarded.
 func (s *Set) Change(command string, args []string, check Check) error {
-	name := args[0]
-	switch command {
-	case "ft.create":
-		// As in Redis, a name hides an alias. That must not take over the searches of another user's index.
-		taken := s.Find(name)
-		if taken != nil && (taken.Name == name || taken.Check(check) != nil) {
-			return ErrExists
-		}
-		if len(*s) >= MaxIndexes {
-			return resp.Errf("a database can have at most %d indexes", MaxIndexes)
-		}
-		x := Index{Name: name, Args: args[1:]}
-		*s = append(*s, x)
-		return x.Check(check)
-	case "ft.alter":
-		return s.alter(name, args[1:], check)
-	case "ft.aliasdel":
-		return s.removeAlias(name, check)
-	case "ft.aliasupdate":
-		if err := s.removeAlias(name, check); err != nil && err != errUnknownAlias {
-			return err
-		}
-		fallthrough
-	case "ft.aliasadd":
-		return s.addAlias(name, args[1], check)
-	}
-	if len(args) > 2 || (len(args) == 2 && !isOptionOfDrop(command, args[1])) {
-		return resp.Errf("unknown argument for %s", strings.ToUpper(command))
-	}
-	return s.drop(name, check)
+	return changes[command](s, args[0], args[1:], check)
 }
 
-func isOptionOfDrop(command, option string) bool {
-	if command == "ft.drop" {
-		return option == "" || strings.EqualFold(option, "KEEPDOCS")
+// changes has the implementation of each command. Read only.
+var changes = map[string]func(s *Set, name string, args []string, check Check) error{
+	"ft.create": (*Set).create,
+	"ft.alter":  (*Set).alter,
+	"ft.aliasadd": func(s *Set, alias string, args []string, check Check) error {
+		return s.addAlias(alias, args[0], check)
+	},
+	"ft.aliasdel": func(s *Set, alias string, _ []string, check Check) error {
+		return s.removeAlias(alias, check)
+	},
+	"ft.aliasupdate": func(s *Set, alias string, args []string, check Check) error {
+		if err := s.removeAlias(alias, check); err != nil && err != errUnknownAlias {
+			return err
+		}
+		return s.addAlias(alias, args[0], check)
+	},
+	"ft.dropindex": dropCommand("FT.DROPINDEX", "DD"),
+	"ft.drop":      dropCommand("FT.DROP", "KEEPDOCS", ""),
+}
+
+func (s *Set) create(name string, args []string, check Check) error {
+	// As in Redis, a name hides an alias. That must not take over the searches of another user's index.
+	taken := s.Find(name)
+	if taken != nil && (taken.Name == name || taken.Check(check) != nil) {
+		return ErrExists
 	}
-	return strings.EqualFold(option, "DD")
+	if len(*s) >= MaxIndexes {
+		return resp.Errf("a database can have at most %d indexes", MaxIndexes)
+	}
+	x := Index{Name: name, Args: args}
+	*s = append(*s, x)
+	return x.Check(check)
+}
+
+// dropCommand returns a command that drops an index, and accepts one of these options.
+func dropCommand(command string, options ...string) func(*Set, string, []string, Check) error {
+	return func(s *Set, name string, args []string, check Check) error {
+		hasOption := len(args) == 1 && slices.Contains(options, strings.ToUpper(args[0]))
+		if len(args) > 0 && !hasOption {
+			return resp.Errf("unknown argument for %s", command)
+		}
+		return s.drop(name, check)
+	}
 }
 
 // Check parses the definition, and passes its schema to check.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -30,7 +29,8 @@ var (
 // needsSession reports whether a command has an effect only on later ones of the same connection,
 // or on messages that follow.
 func needsSession(spec *command.Spec) bool {
-	return spec.Group == "transactions" || spec.Name == "monitor" || strings.HasSuffix(spec.Name, "subscribe")
+	ofTransaction := spec.InCategory("transaction") && !spec.Has(command.Envelope)
+	return ofTransaction || spec.Tag == command.TagMonitor || spec.Has(command.Subscribes)
 }
 
 // checkCommand returns why the console does not execute a command. The node checks the user's rights once more.
@@ -43,7 +43,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 	if err != nil {
 		return err
 	}
-	if spec.Name == "select" {
+	if spec.Tag == command.TagSelect {
 		return errNoSelect
 	}
 	if db < 0 || db >= database.Count {

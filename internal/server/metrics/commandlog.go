@@ -3,7 +3,6 @@ package metrics
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -155,7 +154,10 @@ const (
 func SlowWords(spec *command.Spec, args [][]byte) []string {
 	secret := len(args)
 	if spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
-		secret = 1 + strings.Count(spec.FullName(), "|")
+		secret = 1
+		if spec.Parent != nil {
+			secret = 2
+		}
 	}
 	keys := spec.KeysOf(args)
 	args = WithoutLogin(spec, args)
@@ -186,7 +188,7 @@ const redacted = "(redacted)"
 
 // WithoutLogin hides the user and password that a request has for another server. It does not modify args.
 func WithoutLogin(spec *command.Spec, args [][]byte) [][]byte {
-	if spec.Name != "migrate" {
+	if spec.Tag != command.TagMigrate {
 		return args
 	}
 	const firstOption = 6

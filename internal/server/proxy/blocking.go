@@ -104,7 +104,7 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	limit, _, _ := cmd.Spec.Wait.Limit(cmd.Args) // the front end has checked it
 	w.until = time.Now().Add(cmp.Or(limit, forever))
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
-	w.resolved = cmd.Spec.Name != "xread" || !slices.ContainsFunc(cmd.Args, isLastID)
+	w.resolved = cmd.Spec.Tag != command.TagXRead || !slices.ContainsFunc(cmd.Args, isLastID)
 	w.shortcutDue = true
 	w.commandDue = true
 	c.blocked = w

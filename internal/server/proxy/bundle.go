@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -55,7 +54,7 @@ func mayBundle(r *request.Request, to route) bool {
 		return false
 	}
 	switch spec, args := r.FirstSpec(), r.Commands[0].Args; {
-	case spec.Wait != nil, spec.Flags&command.FlagNoMulti != 0:
+	case spec.Wait != nil, spec.Role == command.RoleRefused:
 		return false
 	case spec.Kind == command.KindWrite:
 		return r.Tracker == nil && !spec.NeedsLimits(args) && !returnsData(spec, args)
@@ -82,10 +81,10 @@ func readsOf(cmd *request.Command, to route) int {
 // returnsData reports whether the reply of a write can contain stored values. Such writes stay out of bundles,
 // because the replies of one log entry share a size limit.
 func returnsData(spec *command.Spec, args [][]byte) bool {
-	if spec.Name == "set" {
+	if spec.Tag == command.TagSet {
 		return slices.ContainsFunc(args[3:], func(option []byte) bool { return resp.EqualFold(option, "get") })
 	}
-	return spec.ReturnsData || strings.HasPrefix(spec.Name, "get")
+	return spec.ReturnsData
 }
 
 // addToBundle adds a command to the bundle at the end of its queue, and defers its reply. It returns

@@ -3,7 +3,6 @@ package proxy
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -30,7 +29,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 
 	// Encode the request.
 	var f *forwardedRequest
-	if r.Form == request.Single && !request.IsScript(r.FirstSpec()) {
+	if r.Form == request.Single && !r.FirstSpec().IsScript() {
 		f = c.newCommand(r, to, slots)
 	} else {
 		f = c.newProgram(r, to)
@@ -82,13 +81,13 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	}
 	spec := r.FirstSpec()
 	args := r.Commands[0].Args
-	if request.IsSearch(spec) {
+	if spec.IsSearch() {
 		args = r.WrapSearch(c.address)
 	}
 	f := c.newForwardedRequest(1)
 	f.parts[0].setCommand(r, max(to.partition, 0), args)
 	f.complete = hidingArguments(r, completeWithReply)
-	if request.IsQuery(spec) {
+	if spec.Has(command.QueriesIndex) {
 		f.complete = completeQuery
 	}
 	f.streamable = spec.Kind == command.KindWrite
@@ -105,7 +104,7 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 func (p *partitionRequest) setCommand(r *request.Request, partition int, args [][]byte) {
 	p.partition = partition
 	p.req.Op = wire.OpCommand
-	if spec := r.FirstSpec(); spec.Kind == command.KindRead || request.IsQuery(spec) {
+	if r.FirstSpec().IsLookup() {
 		p.req.OpFlags = wire.CommandReads
 	}
 	if r.AtLeader {
@@ -230,19 +229,15 @@ func completeTransaction(f *forwardedRequest) {
 // rememberSource stores the script of an EVAL here, too. A later EVALSHA may go to a node that has not
 // seen it.
 func (c *ConnBackend) rememberSource(cmd request.Command) {
-	if hasSource(cmd) {
+	if cmd.Spec.Has(command.ScriptBySource) {
 		_, _ = c.proxy.Scripts.Load(string(cmd.Args[1])) // the node reports an error
 	}
-}
-
-func hasSource(cmd request.Command) bool {
-	return cmd.Spec.Name == "eval" || cmd.Spec.Name == "eval_ro"
 }
 
 // takesLongToCompile reports whether rememberSource would delay the other connections of an event loop.
 func (c *ConnBackend) takesLongToCompile(cmd request.Command) bool {
 	const short, long = 2 << 10, 256 << 10 // bytes; even the digest of a long source takes too long
-	if !hasSource(cmd) || len(cmd.Args[1]) <= short {
+	if !cmd.Spec.Has(command.ScriptBySource) || len(cmd.Args[1]) <= short {
 		return false
 	}
 	return len(cmd.Args[1]) > long || c.proxy.Scripts.Find([]byte(script.Digest(string(cmd.Args[1])))) == nil
@@ -253,7 +248,7 @@ func (c *ConnBackend) takesLongToCompile(cmd request.Command) bool {
 func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 	sent := map[string]bool{}
 	for i, cmd := range commands {
-		if !strings.HasPrefix(cmd.Spec.Name, "evalsha") || sent[string(cmd.Args[1])] {
+		if !cmd.Spec.Has(command.ScriptByDigest) || sent[string(cmd.Args[1])] {
 			continue
 		}
 		known := c.proxy.Scripts.Find(cmd.Args[1])
@@ -261,7 +256,10 @@ func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 			continue
 		}
 		sent[string(cmd.Args[1])] = true
-		name := strings.Replace(cmd.Spec.Name, "sha", "", 1)
+		name := "eval_ro"
+		if cmd.Spec.MayWrite() {
+			name = "eval"
+		}
 		args := slices.Concat(resp.Args(name, known.Source()), cmd.Args[2:])
 		commands[i] = request.Command{Spec: c.proxy.Commands.Find(name), Args: args}
 		changed = true

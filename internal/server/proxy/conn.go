@@ -175,7 +175,7 @@ func (c *ConnBackend) startForwarding(
 		return c.forwardFrame(r, slots, out)
 	}
 	to := routeOf(r, slots)
-	if r.Form == request.Single && request.IsQuery(r.FirstSpec()) {
+	if r.Form == request.Single && r.FirstSpec().Has(command.QueriesIndex) {
 		// Like any read across partitions, a query runs on this node. A router spreads its clients over the leaders.
 		to.partition = int(c.clientLane) % slots.Len()
 		to.crossPartition = true

@@ -36,7 +36,7 @@ func (f *forwardedRequest) markCrossPartition(r *request.Request) {
 // isKnownCrossPartition reports whether a request has a script that has recently needed the coordinator.
 func (c *Cluster) isKnownCrossPartition(r *request.Request, nowMs int64) bool {
 	for i := range r.Commands {
-		if cmd := &r.Commands[i]; request.IsScript(cmd.Spec) && c.crossPartitionScripts.Has(cmd.Args[1], nowMs) {
+		if cmd := &r.Commands[i]; cmd.Spec.IsScript() && c.crossPartitionScripts.Has(cmd.Args[1], nowMs) {
 			return true
 		}
 	}
@@ -46,7 +46,7 @@ func (c *Cluster) isKnownCrossPartition(r *request.Request, nowMs int64) bool {
 // recordCrossPartition records that a request has needed the coordinator. It ignores transactions, because
 // there any of the commands may be the reason.
 func (c *Cluster) recordCrossPartition(r *request.Request, nowMs int64) {
-	if r.Form == request.Single && request.IsScript(r.FirstSpec()) {
+	if r.Form == request.Single && r.FirstSpec().IsScript() {
 		c.crossPartitionScripts.Add(r.Commands[0].Args[1], nowMs)
 	}
 }

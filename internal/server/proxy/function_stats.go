@@ -3,6 +3,7 @@ package proxy
 import (
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -11,7 +12,7 @@ import (
 // is no administrator. The node trusts this process, so it shows the arguments of another client's call.
 func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
 	spec := r.FirstSpec()
-	if spec.Name != "stats" || spec.FullName() != "function|stats" || r.Rights().MayAdmin() {
+	if spec.Tag != command.TagFunctionStats || r.Rights().MayAdmin() {
 		return complete
 	}
 	return func(f *forwardedRequest) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -21,19 +22,19 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 	spec := r.FirstSpec()
 	args := request.CloneArgs(r.Commands[0].Args)
 	caller := r.Caller
-	switch spec.Name {
-	case "swapdb":
+	switch spec.Tag {
+	case command.TagSwapDB:
 		if _, _, invalid := request.ParseSwap(args); invalid != nil {
 			return false, invalid
 		}
 		c.forwardCommands(r, to, slots)
-	case "dbsize":
+	case command.TagDBSize:
 		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
 			n, err := c.cluster.connected().Count(ctx, caller.Database)
 			w.Int(n)
 			return err
 		})
-	case "flushdb", "flushall":
+	case command.TagFlushDB, command.TagFlushAll:
 		db, invalid := request.FlushedDatabase(spec, args, r.Database)
 		if invalid != nil {
 			return false, invalid

@@ -117,7 +117,7 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 		r.Level = wire.Linearizable
 		r.LevelArg = wire.AtFollower
 	}
-	if err == nil && request.IsEnvelope(cmd.Spec) {
+	if err == nil && cmd.Spec.Has(command.Envelope) {
 		err = r.Unwrap(c.proxy.Commands, c.proxy.Users)
 	}
 	if err == nil {

@@ -67,7 +67,7 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	switch {
 	case onData && !to.crossPartition && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
 		to.scope = scope(to.partition)
-	case onData, request.IsScript(spec):
+	case onData, spec.IsScript():
 		to.scope = allPartitions
 	}
 	return to
@@ -118,9 +118,7 @@ func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
 
 // differsInJob reports whether a command must not share a batch with earlier requests. VEGA VERSION would
 // not see their writes, and a job cannot execute some other subcommands of VEGA.
-func differsInJob(cmd request.Command) bool {
-	return cmd.Spec.Parent != nil && cmd.Spec.Parent.Name == "vega"
-}
+func differsInJob(cmd request.Command) bool { return cmd.Spec.Has(command.Unbatched) }
 
 // needsJob reports whether the engine may have to run a command as a job (package engine/optimistic). Only a
 // plain write is always encoded directly as a log entry.

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -42,6 +43,12 @@ func newAnswers(table *command.Table) []answer {
 		"info": func(s *Service, w *resp.Writer, q question) {
 			writeInfo(w, q.Args, infoView{Service: s, asCluster: q.redisCluster}, infoSections(s))
 		},
+		"lolwut": func(s *Service, w *resp.Writer, _ question) {
+			w.BulkString("VegaDB ver. " + s.Version + "\n")
+		},
+		"memory|stats":  answerMemoryStats,
+		"memory|doctor": answerMemoryDoctor,
+		"cluster|myid":  func(s *Service, w *resp.Writer, _ question) { w.BulkString(s.MyRedisID()) },
 		"cluster|keyslot": func(_ *Service, w *resp.Writer, q question) {
 			w.Int(int64(request.SlotOfKey(q.Args[2])))
 		},
@@ -55,10 +62,12 @@ func newAnswers(table *command.Table) []answer {
 	for name, a := range named {
 		all[table.Find(name).ID] = a
 	}
-	introspection := table.Find("command")
-	for _, spec := range append([]*command.Spec{introspection}, introspection.Subs...) {
-		if spec.Name != "help" {
-			all[spec.ID] = answerCommand
+	for id := range all {
+		switch spec := table.ByID(uint16(id)); {
+		case spec.Tag == command.TagHelp:
+			all[id] = func(_ *Service, w *resp.Writer, _ question) { catalog.WriteHelp(w, spec.Parent) }
+		case cmp.Or(spec.Parent, spec).Tag == command.TagCommand:
+			all[id] = answerCommand
 		}
 	}
 	return all

@@ -67,8 +67,8 @@ func broadcastCommands() map[string]*broadcastCommand {
 		"client|kill":          {here: killClients, join: proxy.Sum, reach: evenIfDown},
 		"client|pause":         {here: pauseClients, join: proxy.AnyOK, reach: evenIfDown},
 		"client|unpause":       {here: unpauseClients, join: proxy.AnyOK, reach: evenIfDown},
-		"script|kill":          {here: killScript, join: proxy.Killed, reach: nodesOnly, anyPort: true},
-		"function|kill":        {here: killScript, join: proxy.Killed, reach: nodesOnly, anyPort: true},
+		"script|kill":          {here: killScript(false), join: proxy.Killed, reach: nodesOnly, anyPort: true},
+		"function|kill":        {here: killScript(true), join: proxy.Killed, reach: nodesOnly, anyPort: true},
 		"script|load":          {here: loadScript, everywhere: loadEverywhere, anyPort: true},
 		"script|flush":         {here: flushScripts, everywhere: flushEverywhere, anyPort: true},
 		"script|exists":        {here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true},
@@ -99,17 +99,14 @@ func (s *frontEnd) reachesOthers(spec *command.Spec) bool {
 
 // broadcast executes a broadcastCommand for the client. For finish, see replyNote.
 func (s *frontEnd) broadcast(cmd call, finish func(start int)) {
-	start := len(s.out.Buf)
-	switch {
-	case !s.reachesOthers(cmd.spec):
-		s.service.Broadcast(s.shared.Ctx, s.out, s.conn.Login.User, cmd.spec, cmd.args, false)
-		if finish != nil {
-			finish(start)
-		}
-	case s.withinExec: // it cannot wait
-		s.out.Errf("'%s' asks all nodes and routers, so it cannot be part of a transaction", cmd.spec.FullName())
-	default:
+	if s.reachesOthers(cmd.spec) {
 		noteOf(s.broadcastInBackground(cmd)).finish = finish
+		return
+	}
+	start := len(s.out.Buf)
+	s.service.Broadcast(s.shared.Ctx, s.out, s.conn.Login.User, cmd.spec, cmd.args, false)
+	if finish != nil {
+		finish(start)
 	}
 }
 
@@ -129,7 +126,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 ) {
 	c := s.broadcasts[spec.FullName()]
 	switch {
-	case user != auth.Everybody() && setsRequirePass(spec.FullName(), args):
+	case user != auth.Everybody() && setsRequirePass(spec, args):
 		w.Error(errRequirePassForwarded) // only a node that has stored the password sends it
 	case c.lists && !user.Unrestricted():
 		all := resp.Writer{Proto: w.Proto}

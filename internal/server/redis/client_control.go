@@ -148,7 +148,7 @@ func handleClientReply(s *frontEnd, cmd call) {
 // confirmations of SUBSCRIBE and its relatives, are sent all the same.
 func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error) {
 	before := s.replyMode
-	s.conn.Muted = spec == nil || spec.Group != "pubsub" || !strings.HasSuffix(spec.Name, "subscribe")
+	s.conn.Muted = spec == nil || !spec.Has(command.Subscribes)
 	// otherwise earlier replies may be added, and this one has a pending reply
 	mark := len(s.out.Buf)
 	alone := !s.hasPending()

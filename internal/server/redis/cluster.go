@@ -8,8 +8,6 @@ func clusterHandlers() map[string]handler {
 		"asking":                  func(s *frontEnd, _ call) { s.out.OK() },
 		"readonly":                func(s *frontEnd, _ call) { s.fromReplicas = true; s.out.OK() },
 		"readwrite":               func(s *frontEnd, _ call) { s.fromReplicas = false; s.out.OK() },
-		"cluster|keyslot":         handleQuestion,
-		"cluster|myid":            handleMyID,
 		"cluster|myshardid":       fromView(clusterView.WriteMyShardID),
 		"cluster|info":            fromView(clusterView.WriteInfo),
 		"cluster|nodes":           unlessStandalone(fromView(clusterView.WriteNodes)),

@@ -10,7 +10,7 @@ import (
 )
 
 func handleConfigGet(s *frontEnd, cmd call) {
-	if !s.shared.HasNode() && !s.withinExec && len(s.service.nodeParameters(cmd.args)) > 0 {
+	if !s.shared.HasNode() && len(s.service.nodeParameters(cmd.args)) > 0 {
 		handleBroadcast(s, cmd)
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -89,8 +90,8 @@ func writeSettings(w *resp.Writer, pairs []config.Pair) {
 func isRequirePass(p config.Pair) bool { return p.Name == "requirepass" }
 
 // setsRequirePass reports whether a command, with its full name, is a valid CONFIG SET with requirepass.
-func setsRequirePass(command string, args [][]byte) bool {
-	if command != "config|set" {
+func setsRequirePass(spec *command.Spec, args [][]byte) bool {
+	if spec.Tag != command.TagConfigSet {
 		return false
 	}
 	pairs, _ := parseSettings(args)

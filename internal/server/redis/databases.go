@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -50,9 +49,4 @@ func (s *frontEnd) selectDatabase(db int) {
 		s.conn.RequestReusable = false
 		s.publishInfo()
 	}
-}
-
-// isMove reports whether a command is MOVE. It compares the kind first, because that is cheaper than the name.
-func isMove(spec *command.Spec) bool {
-	return spec.Kind == command.KindServer && spec.Name == "move" && spec.Parent == nil
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/command/catalog"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
@@ -35,12 +34,6 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 	for _, name := range []string{"scan", "keys", "dbsize", "randomkey", "flushall", "flushdb"} {
 		named[name] = handleOnBackend
 	}
-	if !hasNode {
-		for _, name := range nodeCommands {
-			named[name] = refuseWith("a router does not support this command: connect to a node")
-		}
-		named["shutdown"] = refuseWith("clients cannot stop a router; send SIGTERM to its process")
-	}
 	broadcasts := broadcastCommands()
 	h := make([]handler, table.MaxID()+1)
 	for id := range h {
@@ -50,11 +43,12 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 		}
 		name := spec.FullName()
 		switch {
+		case !hasNode && spec.Tag == command.TagShutdown:
+			h[id] = refuseWith("clients cannot stop a router; send SIGTERM to its process")
+		case !hasNode && spec.Has(command.NeedsNode):
+			h[id] = refuseWith("a router does not support this command: connect to a node")
 		case named[name] != nil:
 			h[id] = named[name]
-			delete(named, name)
-		case spec.Parent != nil && spec.Name == "help":
-			h[id] = func(s *frontEnd, cmd call) { catalog.WriteHelp(s.out, cmd.spec.Parent) }
 		case broadcasts[name] != nil:
 			h[id] = handleBroadcast
 		case answers[id] != nil:
@@ -63,6 +57,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 		default:
 			panic(fmt.Sprintf("server: no handler for %s", name))
 		}
+		delete(named, name)
 	}
 	for name := range named {
 		panic(fmt.Sprintf("server: handler for %s, which is not in the command table", name))
@@ -111,10 +106,7 @@ func basicHandlers() map[string]handler {
 		"config|set":     handleConfigSet,
 		"config|rewrite": handleSlowBroadcast,
 		"bgrewriteaof":   handleRewrite,
-		"lolwut": func(s *frontEnd, _ call) {
-			s.out.BulkString("VegaDB ver. " + s.shared.Version + "\n")
-		},
-		"module|list": func(s *frontEnd, _ call) { writeModules(s.out) },
+		"module|list":    func(s *frontEnd, _ call) { writeModules(s.out) },
 		"config|resetstat": func(s *frontEnd, _ call) {
 			s.shared.Counters.Reset()
 			s.out.OK()
@@ -142,12 +134,6 @@ func basicHandlers() map[string]handler {
 		"script|debug": handleScriptDebug,
 		"script|load":  handleSlowBroadcast,
 	}
-}
-
-// nodeCommands are the commands that a router refuses, besides SHUTDOWN. Read only.
-var nodeCommands = []string{
-	"save", "bgsave", "bgrewriteaof", "lastsave", "acl|setuser", "acl|deluser", "acl|save", "acl|load",
-	"cluster|slot-stats", "sentinel|failover", "sync",
 }
 
 // refuseWith returns a handler that always replies with an error.

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/server/redis/hotkeys"
 )
 
@@ -63,20 +62,13 @@ func (x *commandHooks) pause(d time.Duration, all bool) {
 
 func (x *commandHooks) unpause() { x.change(func() { x.until = time.Time{} }) }
 
-// paused reports whether a command has to wait.
-func (x *commandHooks) paused(spec *command.Spec) bool {
+// pausing reports whether CLIENT PAUSE is in effect, and whether it stops reads too.
+func (x *commandHooks) pausing() (active, all bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !time.Now().Before(x.until) {
 		x.update()
-		return false
+		return false, false
 	}
-	mayWrite := spec.Kind == command.KindEngine && spec.Flags&command.FlagReadOnly == 0
-	publishes := spec.Name == "publish" || spec.Name == "spublish"
-	writes := spec.Flags&command.FlagWrite != 0 || mayWrite || publishes || spec.Name == "exec"
-	isClient := spec.Parent != nil && spec.Parent.Name == "client" // otherwise CLIENT UNPAUSE would wait too
-	return writes || (x.all && !isClient)
+	return true, x.all
 }
-
-// pauseStep is how often a paused client looks whether it may go on.
-const pauseStep = 10 * time.Millisecond

@@ -133,7 +133,7 @@ func keyUse(s *frontEnd, spec *command.Spec, args [][]byte) *hotkeys.Use {
 		}
 	}
 	add(spec, args)
-	if spec.FullName() == "exec" {
+	if spec.Tag == command.TagExec {
 		for _, queued := range s.transaction.queue {
 			add(queued.Spec, queued.Args)
 		}

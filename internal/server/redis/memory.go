@@ -16,13 +16,13 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 		s.postpone(args)
 		return false
 	}
-	queued := s.transaction.open && !endsTransaction(spec)
-	if memory.Request <= session.SmallRequest && !queued && spec.Name != "watch" && !s.hasPending() {
+	queued := s.transaction.open && !spec.Has(command.EndsTransaction)
+	if memory.Request <= session.SmallRequest && !queued && spec.Tag != command.TagWatch && !s.hasPending() {
 		return true
 	}
 	more := 0
 	switch {
-	case queued || spec.Name == "watch": // its part of transaction.cost is larger than RequestCost
+	case queued || spec.Tag == command.TagWatch: // its part of transaction.cost is larger than RequestCost
 		more = memory.Request / 2
 	case spec.Wait != nil: // see block
 		more = memory.Request
@@ -41,10 +41,6 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	}
 	s.replyError(spec, err)
 	return false
-}
-
-func endsTransaction(spec *command.Spec) bool {
-	return spec.Name == "exec" || spec.Name == "discard" || spec.Name == "reset" || spec.Name == "quit"
 }
 
 // fail frees the commands of a transaction that EXEC will not execute.

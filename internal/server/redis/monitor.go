@@ -68,11 +68,11 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 	own := request.MonitorLines{Database: s.Database}
 	own.Add(from, request.Command{Spec: spec, Args: metrics.WithoutLogin(spec, args)}, math.MaxInt)
 	shown := &shownCommand{own: string(own.Text)}
-	if spec.Name == "exec" {
+	if spec.Tag == command.TagExec {
 		queued := request.MonitorLines{Database: s.transaction.database}
 		for _, c := range s.transaction.queue {
 			queued.Add(from, c, math.MaxInt)
-			if request.IsScript(c.Spec) {
+			if c.Spec.IsScript() {
 				queued.Text = append(queued.Text, request.EndOfScript...)
 			}
 		}
@@ -80,7 +80,7 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 	}
 	earlier := s.conn.Queue.Tail
 	behindUnshown := earlier != nil && noteOf(earlier).shown != nil
-	if request.IsScript(spec) || spec.Name == "exec" || behindUnshown {
+	if spec.IsScript() || spec.Tag == command.TagExec || behindUnshown {
 		s.unshown = shown
 		return
 	}

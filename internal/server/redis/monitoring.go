@@ -23,8 +23,6 @@ func monitoringHandlers() map[string]handler {
 		"latency|reset":     handleLatencyReset,
 		"latency|histogram": handleLatencyHistogram,
 		"latency|doctor":    handleLatencyDoctor,
-		"memory|stats":      handleMemoryStats,
-		"memory|doctor":     handleMemoryDoctor,
 		"memory|purge":      handleMemoryPurge,
 	}
 }
@@ -152,17 +150,17 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 	w.Pairs(pairs...)
 }
 
-func handleMemoryStats(s *frontEnd, _ call) {
-	all := s.shared.Local.Stats()
-	m := s.service.memoryFigures()
+func answerMemoryStats(s *Service, w *resp.Writer, _ question) {
+	all := s.Local.Stats()
+	m := s.memoryFigures()
 	st := all.Memory
-	s.out.Pairs(
+	w.Pairs(
 		"peak.allocated", m.peak,
 		"total.allocated", st.UsedBytes+m.heap,
 		"startup.allocated", 0,
 		"replication.backlog", 0,
 		"clients.slaves", 0,
-		"clients.normal", s.shared.Buffers.Used(),
+		"clients.normal", s.Buffers.Used(),
 		"cluster.links", 0,
 		"aof.buffer", 0,
 		"overhead.total", m.heap,
@@ -174,8 +172,8 @@ func handleMemoryStats(s *frontEnd, _ call) {
 	)
 }
 
-func handleMemoryDoctor(s *frontEnd, _ call) {
-	st := s.shared.Local.Stats().Memory
+func answerMemoryDoctor(s *Service, w *resp.Writer, _ question) {
+	st := s.Local.Stats().Memory
 	text := fmt.Sprintf("The data takes %d bytes", st.UsedBytes)
 	switch {
 	case st.LimitBytes == 0:
@@ -185,7 +183,7 @@ func handleMemoryDoctor(s *frontEnd, _ call) {
 	default:
 		text += fmt.Sprintf(" of %d that memory-limit allows. Nothing needs to be done.", st.LimitBytes)
 	}
-	s.out.Verbatim("txt", text)
+	w.Verbatim("txt", text)
 }
 
 func handleMemoryPurge(s *frontEnd, cmd call) {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -32,12 +31,11 @@ func (s *frontEnd) RunPostponed() bool {
 		conn.Meter.Waited = time.Since(s.waitingSince)
 	}
 	spec, err := s.shared.Commands.Resolve(args)
-	if s.paused && (err != nil || !s.service.Hooks.paused(spec)) {
-		countAsPaused(s, false)
-	}
 	s.execute(spec, args, err)
 	if !conn.Postponed {
 		s.retrying = false
+		s.pausedScripts = scriptsUnchecked
+		countAsPaused(s, false)
 	}
 	if s.awaitsReadBarrier {
 		s.awaitReadBarriers(conn.RestOfInput())
@@ -83,29 +81,6 @@ func (s *frontEnd) awaitReadBarriers(rest []byte) {
 	conn.Queue.Push(w)
 	s.waitingSince = w.Began
 	conn.Engine.AwaitReadBarriers(&w.Reply)
-}
-
-// waitForUnpause postpones a command during CLIENT PAUSE. A server that stops refuses the command instead,
-// because the pause may last longer than shutdown-timeout.
-func waitForUnpause(s *frontEnd, spec *command.Spec, args [][]byte) {
-	if s.shared.Draining() {
-		s.replyError(spec, request.ErrShutdown)
-		return
-	}
-	countAsPaused(s, true)
-	s.postpone(args)
-	s.conn.ResumeAfter(pauseStep)
-}
-
-// countAsPaused sets whether CLIENT PAUSE stops the client. As in Redis, it counts as blocked meanwhile.
-func countAsPaused(s *frontEnd, paused bool) {
-	switch {
-	case paused && !s.paused:
-		s.shared.BlockedClients.Add(1)
-	case !paused && s.paused:
-		s.shared.BlockedClients.Add(-1)
-	}
-	s.paused = paused
 }
 
 // argsCopy is a copy of a command's arguments. It is needed because the session reuses its input buffer.

@@ -23,9 +23,7 @@ func (s *frontEnd) subscribed() bool { return s.conn.Status.Subscribed.Load() }
 // refuseWhileSubscribed returns an error for commands whose replies a RESP2 client could not tell
 // from messages.
 func refuseWhileSubscribed(spec *command.Spec) error {
-	switch spec.Name {
-	case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe",
-		"ping", "quit", "reset":
+	if spec.Has(command.WhileSubscribed) {
 		return nil
 	}
 	const allowed = "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET"

@@ -185,14 +185,16 @@ func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byt
 	return proxy.BulkText(replies[at]), true
 }
 
-// killScript executes SCRIPT KILL and FUNCTION KILL.
-func killScript(s *Service, w *resp.Writer, args [][]byte) {
-	if s.Engine == nil {
-		return // nodes do not send it to routers
+// killScript returns SCRIPT KILL or FUNCTION KILL for this process.
+func killScript(function bool) func(*Service, *resp.Writer, [][]byte) {
+	return func(s *Service, w *resp.Writer, _ [][]byte) {
+		if s.Engine == nil {
+			return // nodes do not send it to routers
+		}
+		if err := s.Engine.KillScript(function); err != nil {
+			request.WriteError(w, err)
+			return
+		}
+		w.OK()
 	}
-	if err := s.Engine.KillScript(resp.EqualFold(args[0], "function")); err != nil {
-		request.WriteError(w, err)
-		return
-	}
-	w.OK()
 }

@@ -68,13 +68,13 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
 	s.tracked = tracker.Begin()
-	if spec.Flags&command.FlagWrite != 0 && (request.AboutAllKeys(spec) || spec.Name == "swapdb") {
+	if spec.Flags&command.FlagWrite != 0 && (spec.Has(command.AboutAllKeys) || spec.Tag == command.TagSwapDB) {
 		s.tracked.UsedUnknown()
 	}
 	start := len(s.out.Buf)
 	alone := !s.hasPending()
 	s.serveNow(spec, args)
-	if !s.conn.Postponed && !s.transaction.open && spec.FullName() != "client|caching" {
+	if !s.conn.Postponed && !s.transaction.open && spec.Tag != command.TagClientCaching {
 		tracker.ForgetChoice()
 	}
 	switch {

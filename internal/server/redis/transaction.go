@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"slices"
 	"sync"
 
@@ -93,18 +92,6 @@ func (s *frontEnd) dropTransaction() {
 	s.transaction.reset()
 }
 
-// endsQueueing reports whether a command is executed immediately, also after MULTI.
-func endsQueueing(spec *command.Spec) bool {
-	if spec.Kind != command.KindServer || spec.Parent != nil {
-		return false
-	}
-	switch spec.Name {
-	case "exec", "discard", "multi", "watch", "quit", "reset":
-		return true
-	}
-	return false
-}
-
 // queueCommand queues a command after MULTI. err is the error of its name or arity.
 func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 	t := &s.transaction
@@ -125,7 +112,7 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 		s.replyError(spec, err)
 		return
 	}
-	if spec.Kind == command.KindServer && spec.Name == "select" {
+	if spec.Tag == command.TagSelect {
 		if db, err := parseSelect(s, args); err == nil {
 			s.selectDatabase(db) // for the keys of the next commands
 		}
@@ -140,8 +127,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 			return err
 		}
 	}
-	role := request.RoleInTransaction(spec)
-	if role != request.OnData {
+	if spec.Role != command.RoleOnData {
 		r := s.newRequest(request.Queued)
 		if err := r.Check(spec, args, s.settings().MaxValueBytes); err != nil {
 			return err
@@ -151,15 +137,15 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	}
 	size := memoryOf(args)
 	switch {
-	case request.IsSearch(spec):
+	case spec.IsSearch():
 		return request.ErrSearchInMulti
-	case role == request.Refused:
+	case spec.Role == command.RoleRefused:
 		return request.ErrNotInMulti
 	case t.bytes+size > int(s.settings().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
 		return errTransactionTooLarge
 	}
 	t.bytes += size
-	t.keyless += boolToInt(role != request.OnData)
+	t.keyless += boolToInt(spec.Role != command.RoleOnData)
 	t.enqueue(spec, args)
 	return nil
 }
@@ -198,9 +184,9 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
 		return false
 	case !t.open:
-		return spec.Name == "multi"
+		return spec.Tag == command.TagMulti
 	}
-	return spec.Name == "exec" && !t.broken && len(t.queue) > 0 && t.keyless+len(t.watched) == 0
+	return spec.Tag == command.TagExec && !t.broken && len(t.queue) > 0 && t.keyless+len(t.watched) == 0
 }
 
 func handleMulti(s *frontEnd, cmd call) {
@@ -291,8 +277,10 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 	case s.conn.Postponed: // EXEC is repeated
 		s.transaction = queued
 		return
-	case s.conn.Queue.Tail != nil && (queued.keyless > 0 || s.conn.Backend != s.conn.Proxy):
-		s.stopUntil(s.conn.Queue.Tail, nil) // the reply decides about the connection's database
+	case s.hasPending() && queued.keyless > 0:
+		s.conn.Barrier = true // until finishExec, which executes the other commands
+	case s.hasPending() && s.conn.Backend != s.conn.Proxy:
+		s.stopUntil(s.conn.Queue.Tail, nil)
 	}
 	if queued.keyless == 0 {
 		queued.recycle()
@@ -306,11 +294,11 @@ func (t *transaction) divide(
 ) (onData []request.Command, here []bool, err error) {
 	// A command about all keys needs the database that an earlier SELECT has chosen.
 	needsSelect := slices.ContainsFunc(t.queue, func(c request.Command) bool {
-		return c.Spec.Kind == command.KindServer && request.RoleInTransaction(c.Spec) == request.OnData
+		return c.Spec.Kind == command.KindServer && c.Spec.Role == command.RoleOnData
 	})
 	here = make([]bool, len(t.queue))
 	for i, c := range t.queue {
-		if request.RoleInTransaction(c.Spec) == request.OnData || (needsSelect && c.Spec.Name == "select") {
+		if c.Spec.Role == command.RoleOnData || (needsSelect && c.Spec.Tag == command.TagSelect) {
 			onData = append(onData, c)
 			continue
 		}
@@ -335,43 +323,4 @@ func refuseExec(s *frontEnd, err error) {
 	default:
 		s.out.Error(request.Aborted(refusal))
 	}
-}
-
-// finishExec makes the reply of EXEC from that of the backend, which begins at start in the output.
-func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
-	reply := s.out.Buf[start:]
-	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
-		s.out.Truncate(start)
-		s.out.NullArray()
-		reply = s.out.Buf[start:]
-	}
-	if here == nil {
-		return
-	}
-	replies, executed := request.Elements(bytes.Clone(reply), -1)
-	if !executed {
-		s.selectDatabase(t.database)
-		return
-	}
-	s.out.Truncate(start)
-	s.out.Array(len(t.queue))
-	for i, c := range t.queue {
-		switch {
-		case here[i]:
-			executeInExec(s, c)
-		case len(replies) > 0:
-			s.out.Raw(replies[0])
-			replies = replies[1:]
-		}
-	}
-}
-
-// executeInExec executes a command of a transaction that needs no data.
-func executeInExec(s *frontEnd, c request.Command) {
-	start := len(s.out.Buf)
-	s.conn.Login.Audit(c.Spec, c.Args)
-	s.withinExec = true
-	s.service.handlers[c.Spec.ID](s, call{c.Spec, c.Args})
-	s.withinExec = false
-	s.conn.Meter.Counts.Commands[c.Spec.ID].Observe(0, request.CountError(s.out.Buf[start:]) > 0)
 }

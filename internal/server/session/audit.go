@@ -76,12 +76,12 @@ func shortened(text string) string { return resp.OneLine([]byte(text[:min(len(te
 // because they may be passwords.
 func subjectOf(spec *command.Spec, args [][]byte) string {
 	step := 1
-	switch spec.FullName() {
-	case "acl|setuser":
+	switch spec.Tag {
+	case command.TagACLSetUser:
 		args = args[:3]
-	case "config|set":
+	case command.TagConfigSet:
 		step = 2
-	case "acl|deluser":
+	case command.TagACLDelUser:
 	default:
 		return ""
 	}

@@ -48,8 +48,8 @@ func (p *pathParser) literalPattern(c *condition) bool {
 }
 
 // checkPatterns is Spec.Check for writes. It keeps a path with too large a pattern out of the log.
-func checkPatterns(args [][]byte) error {
-	for at := 2; at < endOfPaths(args); at += 3 {
+func (w writePaths) checkPatterns(args [][]byte) error {
+	for at := 2; at < w.end(args); at += 3 {
 		if !bytes.Contains(args[at], []byte("=~")) {
 			continue
 		}

@@ -12,8 +12,6 @@ func Commands() command.Family {
 	return command.Family{
 		Groups:   []command.Group{{Name: "generic", Title: "Keys", Category: "keyspace"}},
 		Commands: slices.Concat(keyCommands(), dumpCommands(), expiryCommands()),
-		// MIGRATE names its keys, but connects to any address.
-		Access: map[command.Access][]string{command.AccessAdmin: {"migrate"}},
 	}
 }
 
@@ -54,11 +52,13 @@ func keyCommands() []*command.Spec {
 		{
 			Name: "move", Flags: command.FastWrite, KeyFlags: "RW access update",
 			Since: "1.0.0", Syntax: "key db:integer",
+			Role: command.RoleFrontEnd, Tag: command.TagMove, FindDatabases: command.ArgsFrom(2),
 			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
 		},
 		{
+			// It is for administrators, because it connects to any address.
 			Name: "migrate", Kind: command.KindEngine,
-			Flags: command.FlagWrite, FindKeys: migrateKeys, Categories: "dangerous",
+			Flags: command.FlagWrite | command.FlagNoScript, FindKeys: migrateKeys, Categories: "dangerous",
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(3, "RW access delete"),
 				{Flags: "RW access delete incomplete", Index: -2, Keyword: "KEYS", Last: -1, Step: 1},
@@ -66,19 +66,24 @@ func keyCommands() []*command.Spec {
 			Since: "2.6.0", Complexity: "O(N), N being the size of the values",
 			Syntax: "host port key destination-db:integer timeout:integer [COPY] [REPLACE] " +
 				"[authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
+			Role: command.RoleRefused, Access: command.AccessAdmin, Tag: command.TagMigrate,
 			Summary: "Moves keys to another server: a Redis, a Valkey or a VegaDB. With KEYS, key is empty.",
 			Tips:    "nondeterministic_output",
 		},
 		{
 			Name: "scan", Flags: command.FlagReadOnly,
 			Since: "2.8.0", Complexity: "O(1) per call",
-			Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type]",
+			Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
+			Scope:  command.ScopeCluster, Role: command.RoleOnData, Traits: command.AboutAllKeys,
+			Tag:     command.TagScan,
 			Summary: "Lists keys page by page.",
 			Tips:    "nondeterministic_output request_policy:special response_policy:special",
 		},
 		{
 			Name: "keys", Flags: command.FlagReadOnly, Categories: "dangerous",
 			Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "pattern",
+			Scope: command.ScopeCluster, Role: command.RoleOnData, Traits: command.AboutAllKeys,
+			Tag:     command.TagKeys,
 			Summary: "Lists the keys that match a pattern.",
 			Tips:    "request_policy:all_shards nondeterministic_output_order",
 		},
@@ -86,6 +91,7 @@ func keyCommands() []*command.Spec {
 	randomKey := &command.Spec{
 		Name: "randomkey", Flags: command.FlagReadOnly,
 		Since: "1.0.0", Complexity: "O(1)",
+		Scope: command.ScopeCluster, Role: command.RoleOnData, Tag: command.TagRandomKey,
 		Summary: "Returns any key.",
 		Tips:    "request_policy:all_shards response_policy:special nondeterministic_output",
 	}

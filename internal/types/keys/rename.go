@@ -38,6 +38,7 @@ func renameCommands() []*command.Spec {
 			Since:          "6.2.0",
 			Complexity:     "O(1) for collections, O(N) for a string of N bytes",
 			Syntax:         "source:key destination:key [DB destination-db:integer] [REPLACE]",
+			FindDatabases:  copyDatabases,
 			Summary:        "Copies the value of a key to another key.",
 			Do:             doCopy,
 			OtherEvent:     "copy_to",
@@ -145,3 +146,13 @@ func copyGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 // Values of Spec.MayBeLong. DEL stores no key, and RENAME does not store its source.
 func anyKey(int) bool      { return true }
 func sourceKey(i int) bool { return i == 1 }
+
+// copyDatabases is Spec.FindDatabases of COPY.
+func copyDatabases(args [][]byte) (numbers [][]byte) {
+	for i := 4; i < len(args); i++ {
+		if resp.EqualFold(args[i-1], "db") {
+			numbers = append(numbers, args[i])
+		}
+	}
+	return numbers
+}

@@ -1,0 +1,119 @@
+package archtest
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	// specExpression matches the usual ways to name a *command.Spec.
+	specExpression = regexp.MustCompile(`([sS]pec|Spec\(\)|\.Parent|\bsub|\.Sub\(.*\)|CheckedAs\(\))$`)
+	specType       = regexp.MustCompile(`^\*(command\.)?Spec$`)
+	comparingCall  = regexp.MustCompile(`\.(HasPrefix|HasSuffix|CutPrefix|CutSuffix|Contains|EqualFold|Index|Replace)$`)
+)
+
+// nameFinder follows the names and groups of commands through the variables of one declaration.
+type nameFinder struct{ specs, names map[string]bool }
+
+func (f nameFinder) isSpec(e ast.Expr) bool {
+	text := types.ExprString(e)
+	return f.specs[text] || specExpression.MatchString(text)
+}
+
+func (f nameFinder) isName(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return f.names[e.Name]
+	case *ast.SelectorExpr:
+		return (e.Sel.Name == "Name" || e.Sel.Name == "Group") && f.isSpec(e.X)
+	case *ast.CallExpr:
+		called := types.ExprString(e.Fun)
+		return strings.HasSuffix(called, ".FullName") || (strings.HasPrefix(called, "strings.To") && f.isName(e.Args[0]))
+	}
+	return false
+}
+
+func isText(e ast.Expr) bool {
+	literal, ok := e.(*ast.BasicLit)
+	return ok && literal.Kind == token.STRING && literal.Value != `""`
+}
+
+// visit notes the variables that a node declares, and reports whether it compares a name.
+func (f nameFinder) visit(n ast.Node) (compares bool) {
+	switch n := n.(type) {
+	case *ast.Field:
+		for _, name := range n.Names {
+			f.specs[name.Name] = specType.MatchString(types.ExprString(n.Type))
+		}
+	case *ast.AssignStmt:
+		for i, value := range n.Rhs {
+			variable := types.ExprString(n.Lhs[i])
+			f.specs[variable] = f.isSpec(value)
+			f.names[variable] = f.isName(value)
+		}
+	case *ast.SwitchStmt:
+		f.visit(n.Init)
+		return f.isName(n.Tag)
+	case *ast.BinaryExpr:
+		both := []ast.Expr{n.X, n.Y}
+		return n.Op != token.ADD && slices.ContainsFunc(both, f.isName) && slices.ContainsFunc(both, isText)
+	case *ast.CallExpr:
+		called := types.ExprString(n.Fun)
+		hasTexts := strings.HasPrefix(called, "slices.") || slices.ContainsFunc(n.Args, isText)
+		return comparingCall.MatchString(called) && hasTexts && slices.ContainsFunc(n.Args, f.isName)
+	}
+	return false
+}
+
+func nameComparisons(file *ast.File) (found []token.Pos) {
+	for _, declaration := range file.Decls {
+		f := nameFinder{map[string]bool{}, map[string]bool{}}
+		for n := range ast.Preorder(declaration) {
+			if f.visit(n) {
+				found = append(found, n.Pos())
+			}
+		}
+	}
+	return found
+}
+
+func TestCommands_AreNeverComparedByName(t *testing.T) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		if f.Test {
+			continue
+		}
+		for _, at := range nameComparisons(f.Syntax) {
+			t.Errorf("%s compares a command's name or group: use Spec.Traits or Spec.Tag", f.Positions.Position(at))
+		}
+	}
+}
+
+func TestCommands_RuleFindsEachKindOfComparison(t *testing.T) {
+	for code, want := range map[string]int{
+		`_ = s.Name == "get"`:                                        1,
+		`_ = "search" != cmd.Spec.Group`:                             1,
+		`switch name := x.FullName(); name {}`:                       1,
+		`n := strings.ToUpper(s.Name); strings.HasPrefix(n, "EVAL")`: 1,
+		`slices.Contains(names, r.FirstSpec().Parent.Name)`:          1,
+		`_ = user.Name == "default"`:                                 0,
+		`_ = "help " + s.Name`:                                       0,
+	} {
+		file, err := parser.ParseFile(token.NewFileSet(), "", "package p; func f(s *command.Spec) {"+code+"}", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := len(nameComparisons(file)); got != want {
+			t.Errorf("%s: found %d comparisons, want %d", code, got, want)
+		}
+	}
+}

@@ -1,0 +1,154 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// withEachKindOfServer runs a test at a standalone node, at a node of a cluster, and at a router.
+func withEachKindOfServer(t *testing.T, test func(t *testing.T, addr string)) {
+	withPool(t, func(p *pool) {
+		for _, addr := range []string{vegadbtest.Start(p.t).Addr(), p.addrs[1], p.addrs[poolNodes]} {
+			test(p.t, addr)
+		}
+	})
+}
+
+// requestOf returns a request with enough arguments.
+func requestOf(spec *command.Spec) []string {
+	words := strings.Split(spec.FullName(), "|")
+	if example := exampleArguments[spec.FullName()]; !strings.Contains(example, `"`) {
+		words = append(words, strings.Fields(example)...)
+	}
+	for !spec.ArityOK(len(words)) {
+		words = append(words, "1")
+	}
+	return words
+}
+
+// eachCommandInfo calls check with a new connection for each command, and with its flags in COMMAND INFO.
+func eachCommandInfo(t *testing.T, check func(c *resptest.Client, spec *command.Spec, flags []string)) {
+	withEachKindOfServer(t, func(t *testing.T, addr string) {
+		for id := range types.Table().MaxID() + 1 {
+			spec := types.Table().ByID(uint16(id))
+			if len(spec.Subs) > 0 {
+				continue
+			}
+			c := resptest.Dial(t, addr)
+			info := resptest.Elements(c.Do("COMMAND INFO", spec.FullName()))[0]
+			check(c, spec, resptest.Strings(resptest.Elements(info)[2]))
+			c.Close()
+		}
+	})
+}
+
+func TestCommandInfo_NoMultiIsExactlyWhatMultiRefuses(t *testing.T) {
+	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, flags []string) {
+		if spec.Role == command.RoleControl {
+			return
+		}
+		c.Want("+OK", "MULTI")
+		c.Want("+QUEUED", "SET before 1")
+		reply := c.Do(requestOf(spec))
+		if strings.Contains(reply, "inside a transaction") != slices.Contains(flags, "no_multi") {
+			c.T.Errorf("%s has the flags %s, but MULTI answers %q", spec.FullName(), flags, reply)
+		}
+		if spec.Keyed() || !resptest.Match(reply, "+QUEUED") {
+			return
+		}
+		c.Want("+QUEUED", "ECHO after")
+		replies := resptest.Elements(c.Do("EXEC"))
+		if len(replies) != 3 || !resptest.Match(replies[2], "after") || strings.Contains(replies[1], "not allowed") {
+			c.T.Errorf("EXEC with %s returned %.200q, want its reply between two others", spec.FullName(), replies)
+		}
+	})
+}
+
+func TestCommandInfo_NoScriptIsExactlyWhatScriptsCannotCall(t *testing.T) {
+	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, flags []string) {
+		reply := c.Do("EVAL", "return redis.pcall(unpack(ARGV))", 0, requestOf(spec))
+		if strings.Contains(reply, "command is not allowed from script") != slices.Contains(flags, "noscript") {
+			c.T.Errorf("%s has the flags %s, but a script gets %.200q", spec.FullName(), flags, reply)
+		}
+	})
+}
+
+func TestSubscriber_MaySendOnlyWhatRedisAllows(t *testing.T) {
+	allowed := regexp.MustCompile(`^([ps]?(un)?subscribe|ping|quit|reset)$`)
+	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, _ []string) {
+		if spec.Keyed() || allowed.MatchString(spec.FullName()) {
+			return
+		}
+		c.Want(resptest.Any, "SUBSCRIBE __keyspace@0__:k")
+		c.Want("-ERR Can't execute...", requestOf(spec))
+	})
+}
+
+func TestExec_WaitsForCommandsThatAskOtherServers(t *testing.T) {
+	withEachKindOfServer(t, func(t *testing.T, addr string) {
+		victim := resptest.Dial(t, addr, "CLIENT SETNAME victim")
+		c := resptest.Dial(t, addr, "HELLO 3", "SET n 0", "CLIENT TRACKING ON", "MULTI",
+			"CLIENT LIST NAME victim", "GET n", "CLIENT KILL NAME victim", "SELECT 1")
+		c.Pipelined(func(p *resptest.Pipeline) {
+			p.Want([]any{resptest.Contains("name=victim"), "0", 1, "+OK"}, "EXEC")
+			p.Want(nil, "GET n")
+		})
+		victim.WantClosed()
+
+		muted := resptest.Dial(t, addr)
+		muted.SendAll("CLIENT REPLY OFF", "MULTI", "INCR n", "CLIENT LIST", "CLIENT LIST", "EXEC", "CLIENT REPLY ON")
+		muted.WantNext("+OK")
+		muted.Want("1", "GET n")
+		c.Until("invalidate n")
+	})
+}
+
+func TestClientPause_WriteStopsExactlyWhatMayWrite(t *testing.T) {
+	const (
+		reader  = `"#!lua flags=no-writes\nreturn 1"`
+		library = "#!lua name=shop\nlocal function one() return 1 end\nredis.register_function('poke', one)\n" +
+			"redis.register_function{function_name='peek', callback=one, flags={'no-writes'}}"
+	)
+	withEachKindOfServer(t, func(t *testing.T, addr string) {
+		admin := resptest.Dial(t, addr, "SCRIPT LOAD "+oneScript)
+		admin.Want("shop", "FUNCTION LOAD REPLACE", library)
+		digest := admin.Words("SCRIPT LOAD " + reader)
+		for lines, wantWait := range map[string]bool{
+			"MULTI; GET k; DBSIZE; MEMORY STATS; EXEC": false,
+			"MULTI; FCALL peek 0; GET k; EXEC":         false,
+			"VEGA EXEC 0 2 GET k":                      false,
+			"EVAL " + reader + " 0":                    false,
+			"EVALSHA " + digest + " 0":                 false,
+			"EVAL_RO " + oneScript + " 0":              false,
+			"FUNCTION LIST; FUNCTION DUMP; FT._LIST":   false,
+
+			"MULTI; GET k; SET k v; EXEC":             true,
+			"MULTI; PUBLISH a b; EXEC":                true,
+			"MULTI; FCALL peek 0; FCALL poke 0; EXEC": true,
+			"FCALL peek 0; FCALL poke 0":              true,
+			"VEGA EXEC 0 3 SET k v":                   true,
+			"EVAL " + oneScript + " 0":                true,
+			"EVALSHA " + oneDigest + " 0":             true,
+			"FUNCTION LOAD REPLACE " + oneLibrary:     true,
+		} {
+			admin.Want("+OK", "CLIENT PAUSE 1000 WRITE")
+			began := time.Now()
+			replies := resptest.Split(resptest.Dial(t, addr).DoAll(strings.Split(lines, "; ")...))
+			resptest.Check(t, replies[len(replies)-1], resptest.Any)
+			if waited := time.Since(began) > 500*time.Millisecond; waited != wantWait {
+				t.Errorf("%s at %s: waited %v, want %v", lines, addr, waited, wantWait)
+			}
+			admin.Want("+OK", "CLIENT UNPAUSE")
+		}
+	})
+}
