@@ -33,8 +33,8 @@
 //	admin, status         the requests of administrators; statistics and the status of the cluster
 //
 // open.go connects the parts that every node has, and cluster.go those that deal with other nodes. load.go
-// has the order of recovery; its steps are in recovery*.go and replay*.go. lastcopy.go makes a new
-// cluster from the data of one node, after an emergency.
+// has the order of recovery; its steps are in recovery*.go and replay*.go. lastcopy*.go make a new
+// cluster from the data of the remaining nodes after an emergency, and package salvage chooses among their copies.
 //
 // # Modes
 //

@@ -112,7 +112,7 @@ func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 			}
 		},
 		OnFatal: func(err error) { n.fatal("write the log", err) },
-	})
+	}, func() error { return finishRecovery(r.groups, r.quarantine) })
 	if err != nil {
 		return err
 	}

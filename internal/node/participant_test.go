@@ -176,7 +176,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		})
 		snapshotNow(t, n) // so that all of it is durable
 		c.stop(1)
-		report, err := RecoverLastCopy(t.Context(), c.opts[1], "data-new")
+		report, err := RecoverLastCopy(t.Context(), c.opts[1], LastCopyPaths{From: []string{"data"}, To: "data-new"})
 		if err != nil || report.CommittedBatches != 2 || report.DroppedBatches != 1 {
 			t.Fatalf("RecoverLastCopy = %+v, %v; want 2 committed batches and 1 dropped", report, err)
 		}

@@ -36,7 +36,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	for i := range groups {
 		groups[i] = uint32(i)
 	}
-	if err := snapshot.Clean(r.opts.FS, r.dir.SnapshotDir()); err != nil {
+	if err := snapshot.Clean(r.opts.FS, r.dir.SnapshotDir()); err != nil && !datadir.IsReadOnly(err) {
 		return err
 	}
 	r.loaded, err = snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
@@ -123,9 +123,9 @@ func (r *recovery) alone() bool {
 	return !r.dir.HadPeers() && (view == nil || len(view.Members) == 1)
 }
 
-// replayLog opens the log with these options, and applies its records on top of the snapshots. It fails unless
-// every group is complete or in quarantine. For a directory from datadir.OpenCopy, the log is nil.
-func (r *recovery) replayLog(ctx context.Context, o wal.Options) (*wal.Log, error) {
+// replayLog opens the log with these options, and applies its records on top of the snapshots. Then it calls check,
+// which looks for incomplete groups. For a directory from datadir.OpenCopy, the log is nil.
+func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() error) (*wal.Log, error) {
 	const recordOverhead = 32 // the approximate size of a record without its payload
 	r.prepareGroups()
 	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, runtime.GOMAXPROCS(0))
@@ -147,7 +147,7 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options) (*wal.Log, erro
 	}
 	err = cmp.Or(err, replayer.finish())
 	if err == nil {
-		err = finishRecovery(r.groups, r.quarantine)
+		err = check()
 	}
 	if err == nil {
 		return log, nil

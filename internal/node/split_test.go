@@ -247,7 +247,7 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 				c.divided(0, into)
 			}
 			c.stop(1)
-			report, err := RecoverLastCopy(t.Context(), c.opts[1], "data-new")
+			report, err := RecoverLastCopy(t.Context(), c.opts[1], LastCopyPaths{From: []string{"data"}, To: "data-new"})
 			if err != nil {
 				t.Fatal(err)
 			}

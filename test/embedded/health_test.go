@@ -29,7 +29,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // machines are three nodes with the same --join list. Each has an IP address of its own on a simulated
@@ -282,7 +281,7 @@ func TestRecover_LowersMinReplicasAndSaysSo(t *testing.T) {
 			m.kill(i)
 		}
 		to := filepath.Join(t.TempDir(), "recovered")
-		report, err := node.RecoverLastCopy(t.Context(), node.Options{Commands: types.Table(), Dir: m.dirs[1]}, to)
+		report, err := recoverLastCopy(t, to, m.dirs[1])
 		if err != nil || report.MinReplicas != 2 {
 			t.Fatalf("RecoverLastCopy() = %+v, %v; want a report with the former minimum 2", report, err)
 		}

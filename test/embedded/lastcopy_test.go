@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -79,23 +80,23 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 		from := filepath.Join(dir, "node1")
 		to := filepath.Join(dir, "recovered")
 		before := contents(t, from)
-		report, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, "")
+		report, err := recoverLastCopy(t, "", from)
 		if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {
 			t.Fatalf("RecoverLastCopy = %+v, %v; want all keys, and nothing missing or behind", report, err)
 		}
-		if report.Node != name {
-			t.Errorf("the report is about the node %s, want %s", report.Node, name)
+		if report.Sources[0].Node != name {
+			t.Errorf("the report is about the node %s, want %s", report.Sources[0].Node, name)
 		}
 		if _, err := os.Stat(to); err == nil {
 			t.Error("a report writes something")
 		}
-		if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err != nil {
+		if _, err := recoverLastCopy(t, to, from); err != nil {
 			t.Fatal(err)
 		}
 		if !maps.Equal(before, contents(t, from)) {
 			t.Error("the copy has changed")
 		}
-		if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err == nil {
+		if _, err := recoverLastCopy(t, to, from); err == nil {
 			t.Error("a directory with data is overwritten")
 		}
 
@@ -119,5 +120,37 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 			db.Close()
 			vegadbtest.Stop(t, n)
 		}
+	})
+}
+
+func recoverLastCopy(t *testing.T, to string, from ...string) (*node.LastCopy, error) {
+	return node.RecoverLastCopy(t.Context(), node.Options{Commands: types.Table()}, node.LastCopyPaths{From: from, To: to})
+}
+
+func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+		stale := c.Nodes()[2].Settings().DataDir
+		current := c.Nodes()[0].Settings().DataDir
+		c.stop(2)
+		time.Sleep(5 * time.Second) // of simulated time, for the elections
+		admin := resptest.Dial(t, c.Nodes()[0].Addr(), "AUTH ops old", "FUNCTION LOAD "+oneLibrary)
+		admin.Do("CONFIG SET notify-keyspace-events Kg") // the reply names the stopped node
+		admin.Do("ACL SETUSER ops resetpass >new")
+		c.stop(1, 0)
+
+		to := filepath.Join(t.TempDir(), "new")
+		before := []map[string]string{contents(t, stale), contents(t, current)}
+		report, err := recoverLastCopy(t, to, stale, current)
+		if err != nil || report.MetaFrom != current || report.MetaBehind {
+			t.Fatalf("RecoverLastCopy = %+v, %v; want the users of %s, with nothing lost", report, err, current)
+		}
+		if !maps.Equal(before[0], contents(t, stale)) || !maps.Equal(before[1], contents(t, current)) {
+			t.Error("an input has changed")
+		}
+		recovered := resptest.Dial(t, vegadbtest.Start(t, onDisk(to, "")).Addr())
+		recovered.Want("-WRONGPASS...", "AUTH ops old")
+		recovered.Want("+OK", "AUTH ops new")
+		recovered.Want(1, "FCALL f 0")
+		recovered.Want([]any{"notify-keyspace-events", "gK"}, "CONFIG GET notify-keyspace-events")
 	})
 }

@@ -18,13 +18,11 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -236,7 +234,7 @@ func TestUsers_AndFunctionsSurviveTheRecoveryOfALastCopy(t *testing.T) {
 		c.talk(c.Nodes()[0].Addr(), "AUTH ops old", "+OK", "ACL SETUSER ops resetpass >new", "+OK",
 			`FUNCTION LOAD "#!lua name=lib\nredis.register_function('one', function() return 1 end)"`, "lib")
 		c.stop(2, 1, 0)
-		_, err := node.RecoverLastCopy(t.Context(), node.Options{Commands: types.Table(), Dir: from}, to)
+		_, err := recoverLastCopy(t, to, from)
 		c.must(err)
 		n := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.UsersFile = false, to, c.file })
 		c.talk(n.Addr(), "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK", "FCALL one 0", ":1")

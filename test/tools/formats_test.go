@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -77,6 +78,11 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 		read("cluster", func(w *world, dir string) {
 			w.expectReleasedNode(w.startClusterIn(dir + "/cluster").Addrs()[0])
 			w.awaitUploads() // the cluster still has the setting archive
+		})
+		read("recovered cluster", func(w *world, dir string) {
+			paths := vnode.LastCopyPaths{From: must(filepath.Glob(dir + "/cluster/node*")), To: dir + "/new"}
+			must(vnode.RecoverLastCopy(w.Context(), vnode.Options{Commands: types.Table()}, paths))
+			w.start(paths.To, smallLog)
 		})
 		for _, name := range []string{"backup", "archive"} {
 			read(name, func(w *world, dir string) {

@@ -79,7 +79,7 @@ func TestStatus_ReportsProblems(t *testing.T) {
 		{"a node is down", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDown },
 			[]string{"is unavailable", "2 partitions without a leader: 2, 5", "6 partitions with fewer live replicas than wanted: 0–1, 3–4, 6–7", "node db3 is down"}},
 		{"two nodes are down", func(st *wire.ClusterStatus) { st.Nodes[1].State, st.Nodes[2].State = wire.NodeDown, wire.NodeDown },
-			[]string{"is unavailable", "8 partitions without a majority of replicas: 0–7"}},
+			[]string{"is unavailable", "8 partitions without a majority of replicas: 0–7", "vega-server recover"}},
 		{"a leader is missing", func(st *wire.ClusterStatus) { st.Partitions[4].Leader = "" }, []string{"is unavailable", "1 partition without a leader: number 4"}},
 		{"a copy is behind", func(st *wire.ClusterStatus) {
 			st.Partitions[4].Replicas[1].State = "snapshot"

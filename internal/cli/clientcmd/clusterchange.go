@@ -159,7 +159,7 @@ node's id can never be used again: to come back, its machine needs an empty data
 With --force, a node that is down and will not come back is removed immediately, for example if its
 disk is lost. Its partitions get new replicas from the remaining copies. With --wait, the command
 waits until that is done. If a partition has no majority left, this does not help: start the node
-again, or restore a backup.`,
+again, restore a backup, or use 'vega-server recover'.`,
 		Example: `  vega-client cluster remove db3 --wait
   vega-client cluster remove db3 --force     its disk is lost`,
 		RunE: func(cmd *cobra.Command, args []string) error {

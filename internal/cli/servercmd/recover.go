@@ -1,9 +1,12 @@
 package servercmd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,54 +15,95 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/salvage"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 func newRecover(env *Env) *cobra.Command {
 	var to string
+	var prefer []string
 	cmd := &cobra.Command{
-		Use:   "recover DIR",
-		Short: "restart from one node's data after a cluster has permanently lost its majority",
-		Long: `For emergencies: most nodes of a cluster are permanently lost, and DIR is the data directory of a survivor.
+		Use:   "recover DIR...",
+		Short: "restart from the remaining data after a cluster has permanently lost its majority",
+		Long: `For emergencies: too many nodes of a cluster are permanently lost. Stop all other nodes, never start them again,
+and bring their data directories to one machine. Name all of them: each may have data that the others lack.
 
-Without --to, reports what this node has and what may be lost. With --to, also writes it to a new data
-directory: a node that is alone in a new cluster. The old nodes cannot talk to it. DIR is not changed.
+recover takes the newest copy of each slot, and the newest users, settings and functions. It reports what may be
+lost. With --to, it also writes a new data directory: a node that is alone in a new cluster, and needs memory for
+all the data. The old nodes cannot talk to it. No DIR is changed.
 
-Stop all nodes of the old cluster first, and never start them again. If there are several directories, compare the
-reports, and take the one with the most data.`,
-		Example: "  vega-server recover /var/lib/vegadb\n" +
-			"  vega-server recover /var/lib/vegadb --to /var/lib/vegadb-new",
-		Args: oneDir,
+If committed writes contradict each other, for example because a node was started from an old copy, recover stops.
+Choose a side with --prefer.`,
+		Example: `  vega-server recover db1 db2 db3                          only report
+  vega-server recover db1 db2 db3 --to new
+  vega-server recover db1 db2 db3 --to new --prefer db2    db2 wins a contradiction`,
+		Args: func(_ *cobra.Command, args []string) (err error) {
+			if len(args) == 0 {
+				return errors.New("recover takes the data directories of all remaining nodes: vega-server recover DIR DIR")
+			}
+			for _, path := range args {
+				err = cmp.Or(err, vfs.CheckLocal(path))
+			}
+			return err
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := vfs.CheckLocal(to); err != nil {
 				return fmt.Errorf("--to: %w", err)
 			}
-			dir := dataDirIn(env.FS, args[0], false)
+			paths := node.LastCopyPaths{From: dataDirsIn(env.FS, args), Prefer: dataDirsIn(env.FS, prefer), To: to}
 			found, err := node.RecoverLastCopy(context.Background(),
-				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}, Dir: dir}, to)
+				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}}, paths)
+			if errors.Is(err, salvage.ErrContradiction) {
+				return fmt.Errorf("%w\nNothing was written. Add --prefer DIR to keep one side and give up the other. "+
+					"To compare them first, recover each to a directory of its own", err)
+			}
 			if err != nil {
 				return err
 			}
-			writeLastCopy(env.Stdout, found, dir, to)
+			writeLastCopy(env.Stdout, found, paths)
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "write the data to a new data `directory`")
+	cmd.Flags().StringArrayVar(&prefer, "prefer", nil, "this `directory` wins a contradiction; if repeated, the first")
 	return cmd
 }
 
-func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
-	fmt.Fprintf(w, "%s: node %s of cluster %.8s\n", from, c.Node, c.Cluster)
-	fmt.Fprintf(w, "  keys: %d, in %d of %d partitions\n", c.Keys, c.Partitions-len(c.Missing), c.Partitions)
-	if len(c.Missing) > 0 {
-		fmt.Fprintf(w, "  LOST: partitions %s have no copy here\n", strings.Join(status.AllRanges(c.Missing), ", "))
+func dataDirsIn(fs vfs.FS, paths []string) (dirs []string) {
+	for _, path := range paths {
+		dirs = append(dirs, dataDirIn(fs, filepath.Clean(path), false))
 	}
-	if len(c.Behind) > 0 {
-		fmt.Fprintf(w,
-			"  MAY BE LOST: the latest writes of partitions %s, "+
-				"which the other nodes could acknowledge without this one\n",
-			strings.Join(status.AllRanges(c.Behind), ", "))
+	return dirs
+}
+
+func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
+	list := func(format string, partitions []int) {
+		if len(partitions) > 0 {
+			fmt.Fprintf(w, format, strings.Join(status.AllRanges(partitions), ", "))
+		}
 	}
+	for _, source := range c.Sources {
+		fmt.Fprintf(w, "%s: node %s of cluster %.8s\n", source.Path, source.Node, c.Cluster)
+		list("  supplies partitions %s\n", source.Supplies)
+		if source.Path == c.MetaFrom {
+			fmt.Fprintln(w, "  supplies the users, settings and functions")
+		}
+		for _, damage := range source.Damage {
+			fmt.Fprintf(w, "  DAMAGED: %v\n", damage)
+		}
+	}
+	fmt.Fprintf(w, "Result:\n  keys: %d, in %d of %d partitions\n", c.Keys, c.Partitions-len(c.Missing), c.Partitions)
+	list("  LOST: partitions %s have no copy here\n", c.Missing)
+	if len(paths.Prefer) > 0 {
+		fmt.Fprintf(w, "  LOST: any writes that contradict %s\n", strings.Join(paths.Prefer, ", "))
+	}
+	list("  MAY BE LOST: the latest writes of partitions %s, which other nodes could acknowledge without these\n", c.Behind)
+	if c.MetaBehind {
+		fmt.Fprintln(w, "  MAY BE LOST: the latest changes of users, settings and functions")
+	}
+	fmt.Fprintln(w, "  MAY BE LOST: writes after a directory was copied, and the last ones without fsync always")
+	fmt.Fprintln(w, "  MAY BE TORN: a transaction across partitions, if its write to one of them is lost")
+	list("  LIKELY TORN: partitions %s lack their part of a transaction that others have committed\n", c.Torn)
 	if c.DroppedBatches > 0 {
 		fmt.Fprintf(w, "  MAY BE LOST: batches of transactions across partitions with a part missing here: %d\n",
 			c.DroppedBatches)
@@ -69,12 +113,12 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 			c.CommittedBatches)
 	}
 	if c.Unconfirmed > 0 {
-		fmt.Fprintf(w, "  writes that are kept, although this node does not know whether they were committed: %d\n",
+		fmt.Fprintf(w, "  writes that are kept, although no directory shows whether they were committed: %d\n",
 			c.Unconfirmed)
 	}
 	if users := auth.NewUsers(types.Table(), false); c.Users != "" && users.Install(c.Users, 1) == nil {
 		summary, _ := users.Summary()
-		fmt.Fprintf(w, "  users, with the passwords that this node last knew: %s\n", summary)
+		fmt.Fprintf(w, "  users, with the passwords that these nodes last knew: %s\n", summary)
 	} else {
 		fmt.Fprintln(w, "  LOST: the users. Without --users-file or --requirepass, clients will need no password")
 	}
@@ -82,13 +126,12 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 		fmt.Fprintf(w, "  min-replicas is lowered from %d to 1: writes reach only ONE DISK until other nodes join. "+
 			"It rises to 2 when every partition has three replicas\n", c.MinReplicas)
 	}
-	if to == "" {
-		fmt.Fprintf(w, "Nothing was written. To go on from this copy: vega-server recover %s --to NEW_DIRECTORY\n",
-			from)
+	if paths.To == "" {
+		fmt.Fprintln(w, "Nothing was written. To continue with this data, add --to NEW_DIRECTORY")
 		return
 	}
 	fmt.Fprintf(w,
 		"OK %s: the only node of the new cluster %.8s. Start it with --data-dir %s; "+
 			"other nodes join it with empty data directories\n",
-		to, c.NewCluster, to)
+		paths.To, c.NewCluster, paths.To)
 }

@@ -97,6 +97,17 @@ func (s *State) Lookup(id RequestID) (Result, bool) {
 	return Result{}, false
 }
 
+// Lacks reports whether s has not applied the last request of a state from an earlier log index, so that their
+// histories differ. known is false if s may have forgotten that request.
+func (s *State) Lacks(earlier *State) (lacks, known bool) {
+	if len(earlier.recent) == 0 {
+		return false, true
+	}
+	_, found := s.Lookup(earlier.recent[len(earlier.recent)-1].ID)
+	known = found || s.Index < earlier.Index+maxRecent
+	return known && !found, known
+}
+
 // recentRequests returns the valid requests, oldest first. The slice may contain older ones before them, which
 // are removed in groups of thousands, by copying to a new array, because clones share this one.
 func (s *State) recentRequests() []request { return s.recent[max(0, len(s.recent)-maxRecent):] }

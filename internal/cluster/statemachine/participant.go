@@ -211,11 +211,6 @@ func (g *Group) Passed() txn.ID {
 	return g.participant.high
 }
 
-// Committed reports whether the group has committed a batch that another participant still has pending.
-func (g *Group) Committed(id txn.ID) bool {
-	return slices.Contains(slices.Collect(maps.Values(g.participant.shared)), id)
-}
-
 // Shared returns, for each other partition, the last committed batch that both took part in. Do not change it.
 func (g *Group) Shared() map[int]txn.ID { return g.participant.shared }
 

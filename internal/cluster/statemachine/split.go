@@ -79,6 +79,27 @@ func (g *Group) split(s command.Split) error {
 	return nil
 }
 
+// Narrowed returns a group for a part of this one's slots, which ends with lastSlot, as if it had applied the
+// splits. It is for the data of a new cluster, if the only copy has missed a split. No batch may be pending.
+func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*Group, error) {
+	at := g.State()
+	at.Term = max(at.Term, firstTerm)
+	at.Index = max(at.Index, 1) // only a snapshot can store the splits, and it needs an index
+	state := groupState{
+		conf:       g.conf,
+		sessions:   g.sessions,
+		movedSlots: movedSlots{end: (lastSlot + 1) % ring.Slots, splits: splits},
+		logSummary: changelog.Page{Changed: g.Changed(), Lineage: g.Lineage()},
+	}
+	for _, s := range splits {
+		at.Index++
+		record := changelog.Record{Index: at.Index, Time: g.appliedTime, Split: changelog.Split{Into: s.Into, At: s.At}}
+		state.logSummary.Records = append(state.logSummary.Records, record)
+		state.logSummary.Last = at.Index
+	}
+	return RestoreGroup(g.applier.Commands(), id, at, state.append(nil))
+}
+
 // splitWatches ends the watches of the keys that have moved. Watches of prefixes get
 // a change that names the new partition, where their clients go on after this index.
 func (g *Group) splitWatches(s command.Split) {

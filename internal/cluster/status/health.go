@@ -143,6 +143,9 @@ func (h *Health) judgePartitions(v *View) {
 		}
 	}
 	h.becauseOf(minority, Unavailable, "without a majority of replicas")
+	if len(minority) > 0 {
+		h.note("start the missing nodes, or see 'vega-server recover --help' if their data is lost for good")
+	}
 	h.becauseOf(leaderless, Unavailable, "without a leader")
 	h.becauseOf(belowMinimum, Unavailable, "with fewer voters than min-replicas, and so without writes")
 	h.becauseOf(fewer, Degraded, "with fewer live replicas than wanted")

@@ -269,11 +269,9 @@ func (d *Dir) reopen() (err error) {
 	if err := d.readWatermarks(); err != nil {
 		return err
 	}
-	var halted []uint32
-	if err := d.Load(haltedFile, &halted); err != nil {
+	if err := d.readHalted(); err != nil {
 		return err
 	}
-	d.halted.Store(halted)
 	// Both exist since before the manifest, unless an operator has removed an empty directory.
 	for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 		if err := mkdirDurably(d.fs, sub); err != nil {

@@ -34,6 +34,13 @@ func (d *Dir) Store(name string, value any) error {
 	return d.writeRecord(name, stateFormat, statePrefix+string(text)+"\n")
 }
 
+func (d *Dir) readHalted() error {
+	var halted []uint32
+	err := d.Load(haltedFile, &halted)
+	d.halted.Store(halted)
+	return err
+}
+
 // Halted returns the groups whose replicas have halted. The caller must not change the result.
 func (d *Dir) Halted() []uint32 {
 	groups, _ := d.halted.Load().([]uint32)

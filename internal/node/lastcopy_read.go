@@ -1,0 +1,166 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/salvage"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// load reads the directory into memory, calls use, and frees the memory.
+func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery, *salvage.Directory) error) error {
+	o.FS = s.readOnly
+	o.Dir = s.Path
+	o.Partitions = s.dir.Partitions
+	n := newNode(o)
+	n.dir = s.dir
+	n.makeParts(0)
+	for _, p := range n.set.Partitions() {
+		p.Open()
+	}
+	defer n.set.CloseTables()
+	defer n.sideloaded.Close()
+	r := n.newRecovery()
+	found, err := s.read(ctx, r)
+	if err != nil {
+		return fmt.Errorf("%s cannot be read; leave it out, or examine it with 'vega-server check': %w", s.Path, err)
+	}
+	return use(r, found)
+}
+
+// read loads the snapshots and the whole log. A damaged replica counts as an older copy, with the committed
+// entries before the damage.
+func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Directory, error) {
+	if err := r.loadSnapshots(ctx); err != nil {
+		return nil, err
+	}
+	s.Damage = nil
+	_, err := r.replayLog(ctx, wal.Options{}, func() error { return nil })
+	isLogDamaged := errors.Is(err, wal.ErrCorrupt)
+	if isLogDamaged {
+		s.Damage = append(s.Damage, err)
+	} else if err != nil {
+		return nil, err
+	}
+	found := &salvage.Directory{Path: s.Path, Node: s.dir.Node}
+	copies := make([]*salvage.Copy, len(r.groups))
+	for i, g := range r.groups {
+		hard, _ := g.Raft()
+		copies[i] = &salvage.Copy{
+			Dir: found, Committed: r.pointOf(i), Term: hard.Term, Halted: s.dir.IsHalted(g.Group()),
+		}
+		if isLogDamaged {
+			continue
+		}
+		if gap := g.Finish(); gap != nil {
+			s.Damage = append(s.Damage, gap)
+			continue
+		}
+		copies[i].Complete = r.describe().StatusOf(g) != statusAbsent
+		if err := applyTail(g, copies[i]); err != nil {
+			return nil, err
+		}
+	}
+	if r.meta.View() != nil {
+		g, _, err := metagroup.RestoreGroup(r.meta.SnapshotState())
+		if err != nil {
+			return nil, err
+		}
+		found.Meta = copies[0]
+		found.Meta.Last = r.pointOf(0)
+		found.Meta.Voters = votersOf(g.Configuration())
+	}
+	for number, p := range r.partitions {
+		if err := r.completeSplits(p, copies[1:]); err != nil {
+			return nil, err
+		}
+		c := copies[number+1]
+		r.describePartition(p, c)
+		neverFilled := len(c.Voters) == 0 && s.dir.HadPeers()
+		if c.Last.Index > 0 || (c.Complete && !neverFilled) {
+			found.Partitions = append(found.Partitions, c)
+		}
+	}
+	s.Node = r.meta.NameOf(s.dir.Node)
+	return found, nil
+}
+
+// applyTail applies the entries that may not have been committed.
+func applyTail(g *datadir.GroupRecovery, c *salvage.Copy) error {
+	for _, e := range g.Tail() {
+		if err := g.Apply(e); err != nil {
+			return err
+		}
+		if g.Group() > 0 && e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0 {
+			c.Unconfirmed = append(c.Unconfirmed, e.Index)
+		}
+	}
+	return nil
+}
+
+// pointOf returns the position of a group's last applied entry.
+func (r *recovery) pointOf(group int) salvage.Point {
+	if group == 0 {
+		at, _ := r.meta.SnapshotState()
+		return salvage.Point{Term: at.Term, Index: at.Index, Meta: r.meta.View()}
+	}
+	g := r.partitions[group-1].Group()
+	return salvage.Point{Term: g.State().Term, Index: g.State().Index, Lineage: g.Lineage()}
+}
+
+func votersOf(conf *raftgroup.Configuration) (nodes []ring.NodeID) {
+	for _, replica := range conf.Replicas() {
+		if slices.Contains(conf.Voters, replica.ID) {
+			nodes = append(nodes, replica.Node)
+		}
+	}
+	return nodes
+}
+
+func (r *recovery) describePartition(p *partition.Partition, c *salvage.Copy) {
+	g := p.Group()
+	c.Partition = p.Number
+	c.Last = r.pointOf(p.Number + 1)
+	c.Voters = votersOf(g.Configuration())
+	c.Splits = g.Splits()
+	c.Shared = g.Shared()
+	if batch := g.Locks(); batch != nil {
+		c.Pending = batch.ID
+		c.Participants = batch.Participants
+	}
+}
+
+func noPause() error { return nil }
+
+// completeSplits fills the partitions that p's log has split off, unless they have data of their own. The index of
+// copies is the partition.
+func (r *recovery) completeSplits(p *partition.Partition, copies []*salvage.Copy) (err error) {
+	for _, f := range p.Recovered.Forks {
+		if f.Restored {
+			continue
+		}
+		if child := r.partitions[f.Into]; child.Group().State().Index == 0 {
+			child.SetGroup(f.Group)
+			err = errors.Join(err, f.Fill(child.Table, noPause))
+			c := copies[f.Into]
+			c.Term = copies[p.Number].Term
+			c.Committed = copies[p.Number].Committed
+			if c.Committed.Index >= f.First.Index {
+				c.Committed = r.pointOf(f.Into + 1)
+			}
+		}
+		f.View.Close()
+	}
+	p.Recovered.Forks = nil
+	p.Splits.Reset()
+	return err
+}

@@ -1,0 +1,231 @@
+//go:build integration || long
+
+package node
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/salvage"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+)
+
+// rescueDisk has the data directories of several nodes, under the names a, b, c and so on.
+type rescueDisk struct {
+	t     *testing.T
+	fs    *vfs.Mem
+	paths LastCopyPaths
+}
+
+func gather(t *testing.T, disks ...*vfs.Mem) *rescueDisk {
+	d := &rescueDisk{t: t, fs: vfs.NewMem(), paths: LastCopyPaths{To: "data"}}
+	for i, disk := range disks {
+		d.paths.From = append(d.paths.From, string(rune('a'+i)))
+		d.copyTree(disk, "data", d.paths.From[i])
+	}
+	return d
+}
+
+func (d *rescueDisk) must(err error) {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *rescueDisk) copyTree(disk *vfs.Mem, from, to string) {
+	if names, err := disk.List(from); err == nil {
+		d.must(d.fs.MkdirAll(to))
+		for _, name := range names {
+			d.copyTree(disk, from+"/"+name, to+"/"+name)
+		}
+		return
+	}
+	d.must(vfs.ReplaceFile(d.fs, to, string(readFile(d.t, disk, from))))
+}
+
+// wantData recovers the directories, and checks the data of the new node in both modes.
+func (d *rescueDisk) wantData(want map[string]string) *LastCopy {
+	d.t.Helper()
+	report, err := RecoverLastCopy(d.t.Context(), smallOptions(d.fs, wal.Always), d.paths)
+	d.must(err)
+	if report.Keys != int64(len(want)) {
+		d.t.Errorf("the report is %+v, want %d keys", report, len(want))
+	}
+	for _, o := range []Options{peerOptions(d.t, d.fs, wal.Always), smallOptions(d.fs, wal.Always)} {
+		o.Partitions = 0
+		n := open(d.t, o)
+		for key, value := range want {
+			if got := lookUp(n.set.Partition([]byte(key)), key); got != value {
+				d.t.Errorf("%s is %.20q, want %.20q", key, got, value)
+			}
+		}
+		closeNode(d.t, n)
+	}
+	return report
+}
+
+func (d *rescueDisk) wantRefusal(text string) {
+	d.t.Helper()
+	_, err := RecoverLastCopy(d.t.Context(), smallOptions(d.fs, wal.Always), d.paths)
+	if err == nil || !strings.Contains(err.Error(), text) {
+		d.t.Errorf("RecoverLastCopy(%+v) = %v, want an error with %q", d.paths, err, text)
+	}
+	if _, err := d.fs.Stat(d.paths.To); err == nil {
+		d.t.Error("the new directory exists after a refusal")
+	}
+}
+
+// volumeSnapshot returns a copy of the disk of a running node that has caught up.
+func (c *testCluster) volumeSnapshot(i int) *vfs.Mem {
+	time.Sleep(time.Second) // of simulated time
+	return c.disks[i].CrashClone(nil)
+}
+
+// loseGroup returns a copy of a disk on which all snapshots of a partition are damaged.
+func loseGroup(t *testing.T, disk *vfs.Mem, number int) *vfs.Mem {
+	disk = disk.CrashClone(nil)
+	damageGroup(t, disk, partition.GroupID(number))
+	return disk
+}
+
+func TestLastCopy_ThreeOfFiveNodesHaveAllKeys(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 5, wal.Always)
+		c.settled(3)
+		want := map[string]string{}
+		c.putMany(want, "key-", 40, "old")
+		stale := c.volumeSnapshot(0)
+		c.putMany(want, "key-", 40, "new")
+		gather(t, stale, c.volumeSnapshot(2), c.volumeSnapshot(3), c.volumeSnapshot(4)).wantData(want)
+	})
+}
+
+func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, older := written(t)
+		before := c.volumeSnapshot(0)
+		child := c.reserveSplit(0)
+		c.divided(0, child)
+		c.settled(3)
+		grandchild := c.reserveSplit(child)
+		c.divided(child, grandchild)
+		newer := map[string]string{}
+		for round := range 8 { // until the log no longer has the splits
+			c.putMany(newer, "key-", 60, strings.Repeat("n", 3000+round))
+			snapshotNow(t, c.nodes[1])
+		}
+		after := c.volumeSnapshot(1)
+		gather(t, before, after).wantData(newer)
+
+		for _, lost := range []int{0, child, grandchild} {
+			want := maps.Clone(newer)
+			maps.DeleteFunc(want, func(key, _ string) bool { return c.partitionOf(key) == lost })
+			damaged := loseGroup(t, after, lost)
+			report := gather(t, damaged).wantData(want)
+			if !slices.Equal(report.Missing, []int{lost}) || len(report.Sources[0].Damage) != 1 {
+				t.Errorf("the report is %+v, want partition %d damaged and missing", report, lost)
+			}
+			for key, value := range older {
+				if c.partitionOf(key) == lost {
+					want[key] = value
+				}
+			}
+			report = gather(t, damaged, before).wantData(want)
+			if !slices.Equal(report.Sources[1].Supplies, []int{lost}) || !slices.Contains(report.Behind, lost) {
+				t.Errorf("the report is %+v, want partition %d from the older copy", report, lost)
+			}
+		}
+	})
+}
+
+func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		c.put("key", "common")
+		c.stop(0)
+		common := c.disks[0]
+		var forks []*vfs.Mem
+		for _, value := range []string{"a", "b"} { // both get the same terms and indexes
+			c.setDisk(0, common.CrashClone(nil))
+			c.start(0)
+			c.put("key", value)
+			if _, err := c.nodes[0].meta.Propose(t.Context(), &meta.SetSetting{Key: "note", Value: value}); err != nil {
+				t.Fatal(err)
+			}
+			snapshotNow(t, c.nodes[0])
+			c.stop(0)
+			forks = append(forks, c.disks[0])
+		}
+		for _, side := range []string{"a", "b"} {
+			d := gather(t, forks[0], forks[1], common)
+			d.wantRefusal("users and settings: a and b\n  partition ")
+			d.paths.Prefer = []string{"c"} // it agrees with both
+			d.wantRefusal(salvage.ErrContradiction.Error())
+			d.paths.Prefer = []string{side}
+			if report := d.wantData(map[string]string{"key": side}); report.MetaFrom != side {
+				t.Errorf("the settings are from %s, want %s", report.MetaFrom, side)
+			}
+		}
+	})
+}
+
+func TestLastCopy_CommitsABatchWhosePartsAreInDifferentDirectories(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, want := written(t)
+		for _, number := range []int{1, 2} {
+			key := c.nthKey(number, 100)
+			c.mustParticipate(number, setting(1, key, 0, 1, 2))
+			want[key] = "new"
+		}
+		disk := c.volumeSnapshot(1)
+		report := gather(t, loseGroup(t, disk, 1), loseGroup(t, disk, 2)).wantData(want)
+		if report.CommittedBatches != 1 || len(report.Torn) > 0 {
+			t.Errorf("the report is %+v, want one committed batch and nothing torn", report)
+		}
+	})
+}
+
+func TestLastCopy_ChecksItsDirectories(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, want := written(t)
+		disk := c.volumeSnapshot(1)
+		gather(t, disk, startPeers(t, 1, wal.Always).volumeSnapshot(0)).wantRefusal("different clusters")
+
+		badLog := disk.CrashClone(nil)
+		segments, _ := badLog.List("data/log")
+		overwrite(t, badLog, "data/log/"+segments[0], 20, []byte("bad header"))
+		if report := gather(t, badLog, disk).wantData(want); len(report.Sources[0].Damage) != 1 {
+			t.Errorf("the report has the damage %v, want that of the log", report.Sources[0].Damage)
+		}
+
+		withoutUsers := disk.CrashClone(nil)
+		damageGroup(t, withoutUsers, 0)
+		gather(t, withoutUsers).wantRefusal("users and settings in a cannot be read")
+		d := gather(t, withoutUsers, disk)
+		d.must(vfs.ReplaceFile(d.fs, "a/snapshots/"+snapshot.FileName(1, 9999)+".tmp", "left by a crash"))
+		d.wantData(want)
+
+		for text, paths := range map[string]LastCopyPaths{
+			"named twice":     {From: []string{"a", "a"}, To: "new"},
+			"must not change": {From: []string{"a"}, To: "a/new"},
+			"name one of a":   {From: []string{"a"}, Prefer: []string{"b"}, To: "new"},
+		} {
+			d.paths = paths
+			d.wantRefusal(text)
+		}
+	})
+}

@@ -1,0 +1,166 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/salvage"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// lastCopyWriter executes a salvage.Plan. Without a directory, it only counts the keys.
+type lastCopyWriter struct {
+	opts   Options
+	plan   *salvage.Plan
+	report *LastCopy
+	dir    *datadir.Dir
+	log    *wal.Log
+}
+
+// create writes the data into a new data directory.
+func (w *lastCopyWriter) create(ctx context.Context, path string) (err error) {
+	o := &w.opts
+	old := w.report.Sources[0].dir
+	w.dir, err = datadir.Open(o.FS, path, datadir.Want{
+		Partitions: old.Partitions, Former: old.Cluster, Rand: o.Rand, Now: o.Clock,
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, w.dir.Close()) }()
+	w.log, err = wal.Open(wal.Options{
+		FS: o.FS, Dir: w.dir.LogDir(), Clock: o.Clock, Logger: o.Logger,
+		OnDurable: func(uint64) {}, OnFatal: func(error) {}, // Close returns the error
+	}, func(wal.Record) error { return nil })
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, w.log.Close()) }()
+	if err := w.dir.MarkInUse(); err != nil {
+		return err
+	}
+	w.report.NewCluster = w.dir.Cluster.String()
+	return w.copyAll(ctx)
+}
+
+// copyAll takes the partitions from their sources. The meta group and the lost partitions need no source, and are
+// written along with the first one.
+func (w *lastCopyWriter) copyAll(ctx context.Context) error {
+	for i, source := range w.report.Sources {
+		numbers := source.Supplies
+		if i == 0 {
+			numbers = slices.Concat(w.report.Missing, numbers)
+		} else if len(numbers) == 0 {
+			continue
+		}
+		err := source.load(ctx, w.opts, func(r *recovery, _ *salvage.Directory) error {
+			// A partition may need keys of its parent, which has a lower number.
+			for _, number := range slices.Backward(numbers) {
+				if err := w.prepare(r, r.partitions[number]); err != nil {
+					return err
+				}
+				w.report.Keys += int64(r.partitions[number].Table.Len())
+			}
+			if w.dir == nil {
+				return nil
+			}
+			return w.write(ctx, r, numbers, i == 0)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare gives a partition exactly the keys of its slots, from the chosen copy, and ends its pending batch.
+func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
+	choice := w.plan.Partitions[p.Number]
+	hasOwnCopy := choice.Copy != nil && choice.Partition == p.Number
+	if !hasOwnCopy {
+		p.Reset()
+	}
+	from := p
+	if choice.Copy != nil {
+		from = r.partitions[choice.Partition]
+		if err := from.Group().LeaveTransactions(from.Table, w.plan.Commits[choice.Pending]); err != nil {
+			return err
+		}
+	}
+	first, last := w.plan.Slots.Range(p.Number)
+	if splits := w.plan.Layout.SplitsOf(p.Number); !hasOwnCopy || !slices.Equal(splits, choice.Splits) {
+		g, err := from.Group().Narrowed(partition.GroupID(p.Number), last, splits)
+		if err != nil {
+			return err
+		}
+		p.SetGroup(g)
+	}
+	if from == p {
+		return p.Splits.DropMoved(p.Table, p.Group().Moved(), noPause)
+	}
+	f := fork.Fork{Split: command.Split{At: first}, First: p.Group().State(), Group: p.Group(), View: from.Table.NewView()}
+	defer f.View.Close()
+	return f.Fill(p.Table, noPause)
+}
+
+// write writes the snapshots of prepared partitions.
+func (w *lastCopyWriter) write(ctx context.Context, r *recovery, numbers []int, withMeta bool) error {
+	// The tables have all sideloaded values, so the new directory needs no separate files for them.
+	files := snapshots.NewStore(snapshots.StoreOptions{
+		FS: w.opts.FS, Dir: w.dir, Partitions: r.set, Meta: r.meta, Sideloaded: sideload.New(),
+		Keep: 1, Clock: w.opts.Clock,
+	})
+	files.Begin(w.log, nil, 0)
+	self := raftgroup.Alone(w.dir.Node)
+	for _, number := range numbers {
+		p := r.partitions[number]
+		p.Group().SetConfiguration(self)
+		if _, err := files.Write(ctx, p); err != nil {
+			return err
+		}
+	}
+	if !withMeta {
+		return nil
+	}
+	state := w.nextMetaState(r.dir.Node)
+	if state == nil {
+		return nil // the first start creates the state
+	}
+	r.meta.Bootstrap(state, self)
+	return files.WriteMeta(ctx)
+}
+
+// nextMetaState returns the state of the new cluster: its only member takes the place of an old node, and the
+// settings, users and functions are the old ones. It returns nil if there is nothing to keep.
+func (w *lastCopyWriter) nextMetaState(predecessor ring.NodeID) *meta.State {
+	old := w.plan.State()
+	if old == nil {
+		return nil
+	}
+	member := *cmp.Or(old.Member(predecessor), &old.Members[0])
+	member.ID = w.dir.Node
+	state := meta.Bootstrap(w.dir.Cluster, member, len(w.plan.Layout), old.Replicas)
+	for i, from := range w.plan.Layout {
+		state.Placements[i].From = from
+	}
+	state.Settings = old.Settings
+	state.Scripts = old.Scripts
+	state.DropSafeguards() // the node is alone, and must accept writes
+	state.UsersDoc = old.UsersDoc
+	state.UsersRevision = old.UsersRevision
+	if old.Libraries != nil {
+		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state
+	}
+	return state
+}

@@ -1,0 +1,86 @@
+package salvage
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// Layout has the origin of each partition: nil for those with which the cluster began.
+type Layout []*meta.SplitFrom
+
+// layoutOf joins the splits that any directory knows.
+func layoutOf(founding int, dirs []*Directory) (Layout, error) {
+	l := make(Layout, ring.MaxPartitionsFor(founding))
+	count := founding
+	var err error
+	note := func(d *Directory, into int, from meta.SplitFrom) {
+		if l[into] != nil && *l[into] != from {
+			err = fmt.Errorf("%s contradicts an earlier directory about the slots of partition %d: "+
+				"leave one of them out", d.Path, into)
+		}
+		l[into] = &from
+	}
+	for _, d := range dirs {
+		for _, c := range d.Partitions {
+			count = max(count, c.Partition+1)
+			for _, split := range c.Splits {
+				note(d, split.Into, meta.SplitFrom{Partition: c.Partition, At: split.At})
+				count = max(count, split.Into+1)
+			}
+		}
+		if d.Meta == nil || d.Meta.Committed.Meta == nil {
+			continue
+		}
+		for i, placement := range d.Meta.Committed.Meta.Placements {
+			if placement.From != nil {
+				note(d, i, *placement.From)
+			}
+			if !placement.AwaitsSplit() {
+				count = max(count, i+1)
+			}
+		}
+	}
+	return l[:count], err
+}
+
+// complete adds the origins that only the newest state of the meta group has, which may be nil. It returns the
+// slots of all partitions.
+func (l Layout) complete(founding int, newest *meta.State) (slots *ring.Table, err error) {
+	slots = ring.Even(founding)
+	for i := founding; i < len(l) && err == nil; i++ {
+		if l[i] == nil && newest != nil && i < len(newest.Placements) {
+			l[i] = newest.Placements[i].From
+		}
+		if l[i] == nil {
+			return nil, fmt.Errorf("no directory knows the slots of partition %d: add that of another node", i)
+		}
+		slots, err = slots.Split(l[i].At, i)
+	}
+	return slots, err
+}
+
+// SplitsOf returns the splits of a partition, oldest first.
+func (l Layout) SplitsOf(partition int) (splits []command.Split) {
+	for into, from := range l {
+		if from != nil && from.Partition == partition {
+			splits = append(splits, command.Split{At: from.At, Into: into})
+		}
+	}
+	return splits
+}
+
+// covers reports whether a copy has the slots of a partition, perhaps from the time before a split.
+func (l Layout) covers(c *Copy, partition int) bool {
+	for partition != c.Partition {
+		from := l[partition]
+		if from == nil || slices.Contains(c.Splits, command.Split{At: from.At, Into: partition}) {
+			return false
+		}
+		partition = from.Partition
+	}
+	return true
+}

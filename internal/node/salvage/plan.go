@@ -1,0 +1,121 @@
+package salvage
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+)
+
+// Plan says where the data of the new cluster comes from.
+type Plan struct {
+	Layout     Layout
+	Slots      *ring.Table
+	Meta       Choice
+	Partitions []Choice
+	Commits    map[txn.ID]bool // the outcome of each pending batch
+}
+
+// ErrContradiction is matched by the error for directories with different committed entries.
+var ErrContradiction = errors.New("committed writes contradict each other")
+
+// Choose makes the plan for directories of one cluster, which began with founding partitions. In a contradiction,
+// the directory that comes first in prefer wins.
+func Choose(founding int, dirs []*Directory, prefer []string) (*Plan, error) {
+	layout, err := layoutOf(founding, dirs)
+	if err != nil {
+		return nil, err
+	}
+	var metas, copies, trusted []*Copy
+	for _, d := range dirs {
+		copies = append(copies, d.Partitions...)
+		if d.Meta != nil {
+			metas = append(metas, d.Meta)
+		}
+	}
+	conflicts := ""
+	valid, rivals := consistent(metas, prefer)
+	if rivals != "" {
+		conflicts += "\n  users and settings: " + rivals
+	}
+	p := &Plan{Layout: layout, Meta: choose(0, valid, metas), Commits: map[txn.ID]bool{}}
+	for number := range layout {
+		all := slices.DeleteFunc(slices.Clone(copies), func(c *Copy) bool { return !layout.covers(c, number) })
+		valid, rivals := consistent(all, prefer)
+		if rivals != "" {
+			conflicts += fmt.Sprintf("\n  partition %d: %s", number, rivals)
+		}
+		p.Partitions = append(p.Partitions, choose(number, valid, all))
+		trusted = append(trusted, valid...)
+	}
+	if conflicts != "" {
+		return nil, fmt.Errorf("%w:%s", ErrContradiction, conflicts)
+	}
+	for _, c := range p.Partitions {
+		if c.Copy != nil && !c.Pending.IsZero() {
+			p.Commits[c.Pending] = p.mayCommit(c.Pending, c.Participants, trusted)
+		}
+	}
+	p.Slots, err = layout.complete(founding, p.State())
+	return p, err
+}
+
+// State returns the newest state of the meta group, or nil.
+func (p *Plan) State() *meta.State {
+	if p.Meta.Copy == nil {
+		return nil
+	}
+	return p.Meta.Last.Meta
+}
+
+// copyOf returns the chosen copy of a partition, or nil.
+func (p *Plan) copyOf(partition int) *Copy {
+	if partition >= len(p.Partitions) {
+		return nil
+	}
+	return p.Partitions[partition].Copy
+}
+
+func (p *Plan) mayCommit(batch txn.ID, participants []int, copies []*Copy) bool {
+	hasCommitted := func(c *Copy) bool { return slices.Contains(slices.Collect(maps.Values(c.Shared)), batch) }
+	lacksIt := func(partition int) bool {
+		c := p.copyOf(partition)
+		return c == nil || c.Pending != batch
+	}
+	return slices.ContainsFunc(copies, hasCommitted) || !slices.ContainsFunc(participants, lacksIt)
+}
+
+// Torn returns the partitions that are known to lack their part of a committed batch, in ascending order.
+func (p *Plan) Torn() []int {
+	torn := map[int]bool{}
+	for _, c := range p.Partitions {
+		if c.Copy == nil {
+			continue
+		}
+		for partner, batch := range c.Shared {
+			other := p.copyOf(partner)
+			if other == nil || (other.Pending != batch && other.Shared[c.Partition].Compare(batch) < 0) {
+				torn[partner] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(torn))
+}
+
+// Unconfirmed counts the writes that are kept, although no copy knows that they were committed.
+func (p *Plan) Unconfirmed() (writes int) {
+	counted := map[*Copy]bool{}
+	for _, c := range p.Partitions {
+		if c.Copy == nil || counted[c.Copy] {
+			continue
+		}
+		counted[c.Copy] = true
+		confirmed, _ := slices.BinarySearch(c.Unconfirmed, c.committed+1)
+		writes += len(c.Unconfirmed) - confirmed
+	}
+	return writes
+}

@@ -1,0 +1,94 @@
+package salvage
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+)
+
+// pointAfter returns the end of a log that has one digit for the term of each entry.
+func pointAfter(terms string) (p Point) {
+	for _, digit := range terms {
+		p.Index++
+		p.Term = uint64(digit - '0')
+		p.Lineage = p.Lineage.With(changelog.Branch{Timeline: changelog.Timeline(p.Term), From: p.Index})
+	}
+	return p
+}
+
+// replica returns a copy of a group with three voters, which has seen a term.
+func replica(term uint64, committed, tail string) *Copy {
+	return &Copy{
+		Term: term, Committed: pointAfter(committed), Last: pointAfter(committed + tail),
+		Complete: true, Voters: []ring.NodeID{{0}, {1}, {2}},
+	}
+}
+
+// onNodes puts each copy into a directory of its own.
+func onNodes(copies ...*Copy) (dirs []*Directory) {
+	for i, c := range copies {
+		c.Dir = &Directory{Path: fmt.Sprint(i), Node: ring.NodeID{byte(i)}, Partitions: []*Copy{c}}
+		dirs = append(dirs, c.Dir)
+	}
+	return dirs
+}
+
+func TestChoose_TakesTheNewestValidLog(t *testing.T) {
+	halted := replica(5, "113", "")
+	halted.Halted = true
+	for name, c := range map[string]struct {
+		winner, loser *Copy
+		contradict    bool // the winner must be preferred
+	}{
+		"longer log":                      {winner: replica(1, "1", "11"), loser: replica(1, "11", "")},
+		"later term":                      {winner: replica(2, "1", "2"), loser: replica(1, "1", "111")},
+		"replaced tail with a later term": {winner: replica(4, "12", ""), loser: replica(3, "1", "3")},
+		"different commits":               {replica(1, "111", ""), replica(2, "1222", ""), true},
+		"later leader lacks a commit":     {replica(2, "1", "222"), replica(1, "111", ""), true},
+		"halted replica":                  {halted, replica(4, "11", "44"), true},
+	} {
+		for _, order := range [][]*Copy{{c.winner, c.loser}, {c.loser, c.winner}} {
+			dirs := onNodes(order...)
+			plan, err := Choose(1, dirs, nil)
+			if errors.Is(err, ErrContradiction) != c.contradict {
+				t.Fatalf("%s: error %v, want a contradiction: %v", name, err, c.contradict)
+			}
+			if c.contradict {
+				plan, err = Choose(1, dirs, []string{c.winner.Dir.Path})
+			}
+			if err != nil || plan.Partitions[0].Copy != c.winner || plan.Partitions[0].Behind {
+				t.Errorf("%s: Choose = %+v, %v; want the winner, and no majority without both", name, plan, err)
+			}
+		}
+	}
+}
+
+func TestChoose_EndsPendingBatchesAndNamesTornOnes(t *testing.T) {
+	batch := txn.ID{Epoch: 1, Counter: 2}
+	pending := Copy{Pending: batch, Participants: []int{0, 1}}
+	committed := Copy{Shared: map[int]txn.ID{1: batch}}
+	for name, c := range map[string]struct {
+		first, second Copy
+		commits       bool
+		torn          []int
+	}{
+		"pending in both":       {first: pending, second: pending, commits: true},
+		"committed in one":      {first: committed, second: pending, commits: true},
+		"pending in only one":   {first: pending},
+		"committed in only one": {first: committed, torn: []int{1}},
+	} {
+		c.second.Partition = 1
+		plan, err := Choose(2, onNodes(&c.first, &c.second), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan.Commits[batch] != c.commits || !slices.Equal(plan.Torn(), c.torn) {
+			t.Errorf("%s: commits %v and tears %v, want %v and %v", name, plan.Commits[batch], plan.Torn(), c.commits, c.torn)
+		}
+	}
+}
