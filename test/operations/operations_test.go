@@ -75,9 +75,12 @@ var steps = map[string]step{
 	}},
 	"Replace a dead node": {before: func(p *player) { p.w.kill("db3") }},
 	"Recover from the last copy": {
-		on:     "db2",
-		before: func(p *player) { p.w.must(p.w.stop("db2", "vega-server.service")) },
-		after:  func(p *player) { p.startAgain("db2", "10.0.0.2") },
+		on: "db2",
+		before: func(p *player) {
+			p.w.must(p.w.stop("db2", "vega-server.service"))
+			p.sh("db2", "cp -rL /var/lib/vegadb db4 && cp -r db4 db5") // the other nodes must keep running
+		},
+		after: func(p *player) { p.startAgain("db2", "10.0.0.2") },
 	},
 	"Settings and users of all nodes": {after: func(p *player) {
 		p.sh(operator, "vega-client cluster settings replicas 3 && vega-client cluster status --wait")
