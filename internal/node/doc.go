@@ -77,7 +77,8 @@
 //   - The tables belong to recovery until Load publishes them with partition.Set.SetReady. Before that, callers
 //     must not read or write them, and the peer port answers no call that would.
 //   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries
-//     (recovery_check.go). Otherwise it could vote twice, or serve old data.
+//     (recovery_check.go). Otherwise it could vote twice, or serve old data. The exception is the unsynced end
+//     of the log under a weak fsync policy (power_cut.go).
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the node starts only if its
 //     peers can replace that replica (package replicas).
 //   - An error of the log or of a group is fatal: the node calls Options.OnFatal, and the process must end.

@@ -82,6 +82,9 @@ func (n *Node) Close() error {
 			errs = append(errs, n.log.Close())
 		}
 		n.wg.Wait()
+		if errors.Join(errs...) == nil {
+			n.recordCleanStop()
+		}
 		n.snapshots.Close()
 		n.sideloaded.Close()
 		if r := n.changeLog.Recorder(); r != nil {

@@ -90,6 +90,7 @@ type Node struct {
 	verifier     *verifier.Coordinator
 
 	progress loadProgress
+	power    powerRecord // used by Load, then by the Raft loop, then by Close
 	joining  atomic.Bool // Load is waiting for the cluster's state
 
 	loadCalled   atomic.Bool

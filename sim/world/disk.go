@@ -5,6 +5,7 @@ package world
 import (
 	"io"
 	"math/rand/v2"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -22,6 +23,7 @@ type disk struct {
 	rng   *rand.Rand
 	mem   *vfs.Mem
 	locks []io.Closer // of the running process
+	boots int         // number of power cuts so far
 
 	slow   time.Duration // maximum extra time of a sync
 	stall  time.Time     // no sync ends before
@@ -83,12 +85,18 @@ func (p process) Lock(name string) (io.Closer, error) {
 	return lock, err
 }
 
-// leave is called when the process has ended. What it has written stays in the page cache.
-func (d *disk) leave() {
+func (p process) CacheID(string) string { return strconv.Itoa(p.d.boots) }
+
+func (d *disk) unlock() {
 	for _, lock := range d.locks {
 		lock.Close()
 	}
 	d.locks = nil
+}
+
+// leave is called when the process has ended. What it has written stays in the page cache.
+func (d *disk) leave() {
+	d.unlock()
 	if d.failed { // the kernel drops pages that it could not write
 		d.cutPower()
 	}
@@ -96,8 +104,11 @@ func (d *disk) leave() {
 
 // cutPower loses what was not synced.
 func (d *disk) cutPower() {
-	d.mem = d.mem.CutPower(oldRand(d.rng.Int64()))
-	d.locks = nil
+	d.unlock()
+	if d.w.mayForget(d) {
+		d.mem = d.mem.CutPower(oldRand(d.rng.Int64()))
+	}
+	d.boots++
 	d.cutAt = 0
 }
 

@@ -22,6 +22,7 @@
 //	liveness   the faults have ended: every partition must take writes again within [Config.LivenessMs]
 //	placement  the operator removes lost nodes, and the cluster must reach its target
 //	end        the clients read every key once more, and the checkers judge all replies
+//	blackouts  with fsync everysec or never: power cuts that may lose writes, but only the newest (power.go)
 //
 // The seed draws the kinds of faults (kinds.go) and the optional parts of the run (features_*.go).
 // The flags -faults and -features set them.
@@ -73,7 +74,7 @@
 //
 //   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.
 //   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
-//   - Power cuts and disk errors with fsync everysec and never, except for a machine that is lost permanently.
+//   - With fsync everysec and never: damage, and what feeds, archives and standbys do after acknowledged writes are lost.
 //   - Monotonic clocks that jump, or differ by more than leases allow.
 //   - Data races, the server's epoll loop, TLS, rights and overload. Other tests have them.
 //

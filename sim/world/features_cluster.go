@@ -51,7 +51,7 @@ var clusterFeatures = []feature{
 	{featureAutoSplits, 10, ""},
 	{featureLimits, 10, "single"},
 	{featureNeighbours, 12, ""},
-	{featureEverySec, 20, ""},
+	{featureEverySec, 10, ""},
 	{featureNever, 20, "everysec"},
 	{featureWiped, 30, "single"},
 	{featureWrongClock, 30, ""},

@@ -21,7 +21,7 @@ import (
 // destroyIfHealthy destroys a machine if the status promises that the cluster survives that.
 func (o *operator) destroyIfHealthy(m *machine) {
 	st, err := o.status()
-	if err != nil || m.gone || o.w.faultsEnded {
+	if err != nil || m.gone || o.w.faultsEnded || o.w.losesUnsyncedWrites() {
 		return
 	}
 	if h := status.Judge(st); h.Verdict == status.Healthy && !h.Fragile {

@@ -39,9 +39,8 @@ func (c *Config) drawKinds(rng *rand.Rand) string {
 
 // tolerates reports whether the cluster promises to survive a kind of faults with the run's features.
 func (c *Config) tolerates(kind string) bool {
-	switch kind {
-	case kindPower, kindDisk, kindDamage:
-		return !c.uses(featureEverySec) && !c.uses(featureNever)
-	}
-	return true
+	return kind != kindDamage || !c.weakFsync()
 }
+
+// weakFsync reports whether the nodes acknowledge writes before they are durable.
+func (c *Config) weakFsync() bool { return c.uses(featureEverySec) || c.uses(featureNever) }

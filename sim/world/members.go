@@ -35,7 +35,7 @@ func (w *World) machineOf(id string) *machine {
 // mayLose reports whether every group keeps a majority without the data of m, and reserves that
 // right for m. A run loses one machine at most, unless the status decides that: see destroyIfHealthy.
 func (w *World) mayLose(m *machine) bool {
-	if w.victim == nil && w.cfg.Nodes >= 3 && !w.cfg.uses(featureHealthy) {
+	if w.victim == nil && w.cfg.Nodes >= 3 && !w.cfg.uses(featureHealthy) && !w.losesUnsyncedWrites() {
 		w.victim = m
 	}
 	return w.victim == m

@@ -41,6 +41,7 @@ type World struct {
 	outside         seeded.Machine            // runs work that outlives the node that started it, such as its restart
 	faultEnders     []func()                  // each ends a fault
 	victim          *machine                  // see mayLose
+	forgetful       *disk                     // see mayForget
 	placed          *wire.ClusterStatus       // when the cluster last converged
 	configHistories map[uint32]*configHistory // by group
 
@@ -157,6 +158,7 @@ func (w *World) live() {
 	w.end()
 	w.rewind()
 	w.setBackOneNode()
+	w.blackouts()
 	w.workloads.standby.promote()
 }
 

@@ -36,6 +36,7 @@ func (m *Mem) CutPower(rng *rand.Rand) *Mem {
 func (m *Mem) crashClone(rng *rand.Rand) *Mem {
 	c := &crash{rng: rng, out: NewMem(), dirs: map[*memDir]map[string]any{}, nodes: map[*memNode]*memNode{}}
 	c.out.limit = m.limit
+	c.out.cuts = m.cuts + 1
 	for _, op := range m.ops {
 		if c.coin() {
 			op.makeDurable(c.survivors)

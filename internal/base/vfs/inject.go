@@ -122,6 +122,8 @@ func (i *injectFS) Lock(name string) (io.Closer, error) { return query(i, OpLock
 
 func (i *injectFS) Free(dir string) (uint64, error) { return query(i, OpFree, dir, i.fs.Free) }
 
+func (i *injectFS) CacheID(name string) string { return i.fs.CacheID(name) }
+
 func (i *injectFS) open(kind Kind, name string, open func(string) (File, error)) (File, error) {
 	f, err := query(i, kind, name, open)
 	if err != nil {

@@ -22,6 +22,7 @@ type Mem struct {
 	limit int64           // maximum number of bytes in all files together
 	used  int64           // number of bytes in all files together
 	off   bool            // after CutPower: every operation fails
+	cuts  int             // number of power cuts that the content has been through
 }
 
 // NewMem returns an empty file system whose root directory exists.
@@ -292,3 +293,6 @@ func (m *Mem) Free(dir string) (uint64, error) {
 	}
 	return uint64(max(0, m.limit-m.used)), nil
 }
+
+// CacheID implements [FS].
+func (m *Mem) CacheID(string) string { return fmt.Sprint(m.cuts) }

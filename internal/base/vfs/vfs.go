@@ -37,6 +37,10 @@ type FS interface {
 	Lock(name string) (io.Closer, error)
 	// Free returns the number of bytes available to this process on the file system that contains dir.
 	Free(dir string) (uint64, error)
+	// CacheID identifies a file that never changes, together with the page cache of its file system. If two
+	// processes get the same result, the second one sees the unsynced writes of the first. The result differs
+	// after a reboot, after the file system was mounted again, and for a copy. "" means unknown.
+	CacheID(name string) string
 }
 
 // BlockBytes is the unit of direct I/O, see [File.BypassCache].

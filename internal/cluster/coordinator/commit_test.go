@@ -20,8 +20,9 @@ import (
 // leaders are three partitions whose answers a test chooses. They implement Node.
 type leaders struct {
 	*Coordinator
-	term atomic.Uint64
-	seen atomic.Bool
+	term      atomic.Uint64
+	seen      atomic.Bool
+	elections atomic.Uint64 // of each partition
 
 	mu sync.Mutex
 	// answers has the exceptions, by the text of a message. A nil answer is silence. The default is yes.
@@ -33,6 +34,7 @@ func (l *leaders) Epoch() uint64      { return l.term.Load() }
 func (l *leaders) SeenEpoch() bool    { return l.seen.Load() }
 func (l *leaders) Partitions() int    { return 3 }
 func (l *leaders) HasLeader(int) bool { return true }
+func (l *leaders) Term(int) uint64    { return l.elections.Load() }
 
 func (l *leaders) handle(r exchange.Request, answer exchange.Answer) {
 	if r.Kind == exchange.Prepare {

@@ -21,6 +21,8 @@ type Node interface {
 	Partitions() int
 	// HasLeader reports whether this node knows a leader of a partition.
 	HasLeader(partition int) bool
+	// Term returns the term of a partition's last known leader.
+	Term(partition int) uint64
 }
 
 // After all these errors but ErrUnknownOutcome, the batch has not taken effect and never will.
@@ -81,6 +83,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if e := c.currentEpoch(); e != nil && c.node.SeenEpoch() {
 			e.fenceAll(c.node.Partitions())
+			e.recheckNewLeaders()
 		}
 		select {
 		case <-c.changed:

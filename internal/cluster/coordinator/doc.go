@@ -13,7 +13,8 @@
 //  3. Commit sends FINISH, and returns without its answers. A read of a locked key waits for FINISH.
 //
 // A new coordinator sends FENCE to every partition, which then refuses the older ones. The answers show
-// the outcome of each batch that is still pending (recovery.go).
+// the outcome of each batch that is still pending (recovery.go). A partition with a new leader gets FENCE again,
+// because a power cut may have taken a FINISH from it.
 //
 // # Invariants
 //

@@ -37,12 +37,20 @@ type participant struct {
 	// write to the disk.
 	unanswered int
 	mayFollow  bool
+	// term is the partition's last known term. rechecks counts its calls of recheck that have not ended.
+	term     uint64
+	rechecks int
 }
 
 func (p *participant) free() bool {
 	recovered := p.fence != nil && !p.undecided
 	finished := p.unanswered == 0 || p.mayFollow
-	return recovered && finished && !p.inBatch
+	return recovered && finished && !p.inBatch && p.rechecks == 0
+}
+
+// idle reports whether the partition has confirmed the end of all its batches.
+func (p *participant) idle() bool {
+	return p.fence != nil && !p.undecided && p.unanswered == 0 && !p.inBatch
 }
 
 func newEpoch(c *Coordinator, number uint64) *epoch {
@@ -72,6 +80,14 @@ func (e *epoch) notify() {
 	}
 }
 
+// nextProgress returns the channel that the next call of notify closes. e.mu is held.
+func (e *epoch) nextProgress() <-chan struct{} {
+	if e.progress == nil {
+		e.progress = make(chan struct{})
+	}
+	return e.progress
+}
+
 // begin waits until all partitions of a batch are free, and returns its id. ctx ends with the epoch.
 func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
 	e.fenceAll(parts[len(parts)-1].Partition + 1)
@@ -86,10 +102,7 @@ func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
 			e.counter++
 			return txn.ID{Epoch: e.number, Counter: e.counter}, nil
 		}
-		if e.progress == nil {
-			e.progress = make(chan struct{})
-		}
-		progress := e.progress
+		progress := e.nextProgress()
 		e.mu.Unlock()
 
 		select {

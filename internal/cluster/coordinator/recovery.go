@@ -58,16 +58,14 @@ func (e *epoch) fenceAll(n int) {
 // addParticipants is fenceAll with e.mu held.
 func (e *epoch) addParticipants(n int) {
 	for partition := len(e.participants); partition < n; partition++ {
-		e.participants = append(e.participants, new(participant))
+		e.participants = append(e.participants, &participant{term: e.node.Term(partition)})
 		e.start(func() { e.fence(partition) })
 	}
 }
 
 // fence waits for a partition's answer to FENCE, and ends the batches that can be decided then.
 func (e *epoch) fence(partition int) {
-	message := &txn.Fence{Epoch: e.number}
-	request := exchange.Request{Kind: exchange.Fence, Partition: partition, Body: message.Append(nil)}
-	answer, ok := e.awaitAnswer(e.exchange.Start(request), request)
+	answer, ok := e.sendFence(partition)
 	if !ok {
 		return
 	}
@@ -99,4 +97,51 @@ func (e *epoch) finishDecided() {
 			e.finish(partition, p.fence.Pending, outcome == committed, nil)
 		}
 	}
+}
+
+// sendFence returns a partition's answer to FENCE, or false if the epoch has ended.
+func (e *epoch) sendFence(partition int) (txn.Answer, bool) {
+	message := &txn.Fence{Epoch: e.number}
+	request := exchange.Request{Kind: exchange.Fence, Partition: partition, Body: message.Append(nil)}
+	return e.awaitAnswer(e.exchange.Start(request), request)
+}
+
+// recheckNewLeaders starts a recheck of each partition that has a new term.
+func (e *epoch) recheckNewLeaders() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for partition, p := range e.participants {
+		if term := e.node.Term(partition); term > p.term {
+			p.term = term
+			p.rechecks++
+			e.start(func() { e.recheck(partition, p) })
+		}
+	}
+}
+
+// recheck unlocks a batch that is pending although the partition has confirmed its FINISH. With a weak fsync policy,
+// that entry is lost if the partition's majority loses power. Nobody knows the outcome any more, so the partition
+// loses its share of the batch, like its other writes of that moment.
+func (e *epoch) recheck(partition int, p *participant) {
+	e.mu.Lock()
+	for !p.idle() {
+		progress := e.nextProgress()
+		e.mu.Unlock()
+		select {
+		case <-progress:
+		case <-e.ctx.Done():
+			return
+		}
+		e.mu.Lock()
+	}
+	e.mu.Unlock()
+	answer, ok := e.sendFence(partition)
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if ok && !answer.Pending.IsZero() {
+		e.finish(partition, answer.Pending, false, nil)
+	}
+	p.rechecks--
+	e.notify()
 }

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
@@ -26,4 +27,24 @@ func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 			t.Errorf("%s: the outcome is %d, want %d", c.name, got, c.want)
 		}
 	}
+}
+
+func TestRun_UnlocksOnlyABatchWhoseConfirmedFinishWasLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := start(t, map[string]*txn.Answer{"finish 2 5.1 true": nil})
+		if err := l.commit(1, 2); err != nil {
+			t.Fatal(err)
+		}
+		pending := &txn.Answer{Verdict: txn.Yes, Pending: txn.ID{Epoch: 5, Counter: 1}}
+		l.mu.Lock()
+		l.answers["fence 1"] = pending
+		l.answers["fence 2"] = pending
+		l.mu.Unlock()
+		l.seen.Store(true)
+		l.elections.Add(1)
+		l.Changed()
+		if !l.hasSent("finish 1 5.1 false") || l.hasSent("finish 2 5.1 false") {
+			t.Errorf("the coordinator has sent %q, want an abort only for partition 1", l.log)
+		}
+	})
 }

@@ -31,6 +31,8 @@
 //     idempotency key.
 //   - Never start a replica with a log that has lost records, or with an older copy of it. It must join as a
 //     new replica. Where this shows, the replica stops ([ErrStateLost], [ErrAmnesia]).
+//     The exception is a power cut with a weak fsync policy: report it with [Host.AfterPowerCut]. A [Member] does
+//     not, so it needs wal.Always to survive one.
 //   - Keep the files of a replica with [Status.Halted], and call [Host.Halt] again after a restart. Its
 //     committed entries contradict its leader's, so it may have the only copy of acknowledged writes.
 //
@@ -44,6 +46,7 @@
 //   - A replica sends its vote and asks for votes only after its records are durable. With wal.Always, the same
 //     holds for acknowledging entries. With a weaker policy, it is enough that the operating system has them.
 //     Records reach the log in the order in which they were made.
+//   - After power cuts, a group keeps every committed entry that has survived on any of its voters.
 //   - A linearizable read is executed only if two conditions are met. After the read arrived, a majority has
 //     confirmed that it follows this leader in this term. And everything that was committed by then is applied
 //     here (docs/decisions/0020 and 0091).
@@ -79,7 +82,7 @@
 //	reads            reads, lease
 //	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message
-//	after a crash    recovery, damage, halt
+//	after a crash    recovery, damage, halt, power_cut
 //	optimisations    group_commit, spare, commit_notices, heartbeats, large, early, rounds, follower_reads
 //
 // # Goroutines and locks

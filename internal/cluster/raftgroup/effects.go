@@ -11,7 +11,7 @@ import (
 type Effects struct {
 	// Append Records to the log in order. Batch is their number for Persisted; 0: no records. If Sync is
 	// set, they need an fsync under every policy, because they contain a term, a vote, an installed
-	// snapshot, a configuration, or an entry of the meta group.
+	// snapshot, or an entry for which replica.mustSync holds.
 	Records []wal.Record
 	Batch   uint64
 	Sync    bool

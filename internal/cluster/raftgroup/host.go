@@ -31,6 +31,9 @@ type Host struct {
 	order        []*replica // sorted by group
 	dirty        []*replica
 
+	onLoss          func() // see AfterCrash
+	syncsEverything bool   // see SyncEverything
+
 	rounds        rounds
 	overKeepLimit bool // the groups' logs take more memory than TotalKeepBytes
 	impediment    impediment

@@ -5,7 +5,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
 )
@@ -68,13 +67,7 @@ func (r *replica) checkCommitProgress() {
 			h.logger.Warningf(
 				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
 				r.group, h.now-r.progress.changedAt)
-			// A message of a later term ends a leadership. Raft allows a term without a leader at any time.
-			r.step(&raftpb.Message{
-				Type: raftpb.MsgHeartbeatResp.Enum(),
-				To:   proto.Uint64(r.id),
-				From: proto.Uint64(other.id),
-				Term: proto.Uint64(r.term + 1),
-			})
+			r.enterTerm(r.term + 1)
 			return
 		}
 	}

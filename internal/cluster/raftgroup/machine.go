@@ -82,6 +82,8 @@ type Traits struct {
 	Essential bool
 	// Urgent entries, and those that follow within a second, go to all followers without delay (spare.go).
 	Urgent bool
+	// Durable entries are synced under every policy, because other groups rely on them. They must be rare.
+	Durable bool
 }
 
 // MetaGroup is the number of the group for the user's own metadata, such as the members of the cluster. Its
@@ -96,8 +98,11 @@ func (h *Host) traits(group uint32, entry []byte) Traits {
 	return h.o.Classify(entry)
 }
 
-// announceAppended shows a new entry of the log to the Gate and the Packer.
+// announceAppended shows a new entry of the log to the Gate, the Packer and mustSync.
 func (r *replica) announceAppended(e *raftpb.Entry) {
+	if recordType(e) == RecordConf {
+		r.lastConfIndex = e.GetIndex()
+	}
 	var proposed []byte
 	if recordType(e) == RecordEntry {
 		proposed = e.Data

@@ -38,6 +38,11 @@ func (l *memLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 
 func (l *memLog) last() uint64 { return l.offset + uint64(len(l.entries)) }
 
+func (l *memLog) lastTerm() uint64 {
+	term, _ := l.Term(l.last()) // that index is always available
+	return term
+}
+
 // LastIndex returns the index of the newest entry.
 func (l *memLog) LastIndex() (uint64, error) { return l.last(), nil }
 

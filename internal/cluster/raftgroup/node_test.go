@@ -92,6 +92,7 @@ func (n *node) turn() {
 	}
 	n.host.Now(n.clock())
 	n.endSyncs()
+	n.excuseVoters()
 	for _, p := range n.inbox {
 		err := DecodeMessages(p.frame, func(m *Message) {
 			n.welcome(m)
@@ -123,7 +124,13 @@ func (n *node) turn() {
 
 func (n *node) carryOut() {
 	fx := &n.fx
-	if len(fx.Records) > 0 {
+	if len(fx.Records) > 0 && n.w.weakFsync {
+		n.append(fx.Records...)
+		if fx.Sync || !slices.Contains(n.w.forgetful, n) {
+			n.sync()
+		}
+		n.host.Persisted(fx.Batch)
+	} else if len(fx.Records) > 0 {
 		n.append(fx.Records...)
 		d := &n.disk
 		due := n.w.now + int64(n.w.rng.IntN(d.slowMs+10))
@@ -239,6 +246,9 @@ func (n *node) start() {
 		return
 	}
 	n.add(hard, r.Tail(), r.Diverged())
+	if w.weakFsync {
+		n.host.AfterPowerCut(testGroup, hard.Term)
+	}
 }
 
 func (n *node) add(hard HardState, tail []Entry, apart bool) {

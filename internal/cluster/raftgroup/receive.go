@@ -42,7 +42,9 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 		return r.role != raft.StateFollower && (m.GetReject() || r.acceptAcknowledgement(m))
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > r.log.last() && m.GetTerm() >= r.term {
-			h.failLostLog(r, m.GetCommit())
+			if !r.explainLoss(m.GetTerm()) {
+				h.failLostLog(r, m.GetCommit())
+			}
 			return false
 		}
 		// This log was truncated after the leader last checked it. The leader will send the commit index

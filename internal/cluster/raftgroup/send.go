@@ -41,6 +41,9 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	if m.GetType() == raftpb.MsgHeartbeat {
 		r.readContexts.record(m)
 	}
+	if m.GetType() == raftpb.MsgAppResp && m.GetIndex() == 0 && r.inDoubt() {
+		m.Context = []byte(powerCutContext) // Raft's answer to the leader of an earlier term
+	}
 	node, ok := r.nodeOf(m.GetTo())
 	if !ok {
 		return
@@ -192,13 +195,16 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 		return
 	}
 	r := h.activeReplica(m.Group, m.Raft.GetTo())
-	if r == nil || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
+	if r == nil || !r.isPeer(m.Raft.GetFrom()) {
+		return
+	}
+	r.recordSender(m.Raft.GetFrom(), from)
+	if r.interceptForPowerCut(m.Raft) || !r.acceptable(m.Raft) {
 		return
 	}
 	if kind := m.Raft.GetType(); h.abstains && (kind == raftpb.MsgPreVote || kind == raftpb.MsgPreVoteResp) {
 		return
 	}
-	r.recordSender(m.Raft.GetFrom(), from)
 	r.large.acknowledge(m.Raft)
 	r.spare.recordAck(m.Raft, r.term, r.conf.Voters)
 	r.markDirty()

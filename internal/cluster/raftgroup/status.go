@@ -31,6 +31,10 @@ type Status struct {
 	// that, all replicas could restart with the previous configuration, and would need a majority of it,
 	// including replicas that have already left the group.
 	Sealed bool
+	// InDoubt is set from a power cut until the replica has caught up: see power_cut.go. Meanwhile it takes part in
+	// no election while any voters are Awaited.
+	InDoubt bool
+	Awaited []Replica
 }
 
 // Progress describes another replica as the leader sees it.
@@ -73,6 +77,8 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Transferring: r.transferring != 0,
 		Installing:   r.installing,
 		Halted:       r.halted,
+		InDoubt:      r.inDoubt(),
+		Awaited:      r.awaitedVoters(),
 		Applying:     r.applying(),
 		Conf:         r.conf,
 	}

@@ -38,6 +38,11 @@ type world struct {
 	errands           []errand         // delayed events
 
 	electionTicks, heartbeatTicks int
+
+	// With weakFsync, records count as stored immediately, and each crash is a power cut. Only the disks of
+	// forgetful nodes lose anything in it.
+	weakFsync bool
+	forgetful []*node
 }
 
 type packet struct {

@@ -86,6 +86,8 @@ func Classify(entry []byte) raftgroup.Traits {
 		Essential: isMessage && !txn.IsPrepare(message),
 		// The coordinator reads the keys of its next batch from its own replica, which may be a follower.
 		Urgent: isMessage,
+		// The meta group records a split. Without its Fence, partition 0 would not start the recovery of batches.
+		Durable: splits || (isMessage && txn.IsFence(message)),
 	}
 }
 

@@ -83,6 +83,7 @@ func Judge(st *wire.ClusterStatus) Health {
 		h.because(Unavailable, "%s", wire.FormingText(st.Forming))
 	}
 	h.judgeHistories(v)
+	h.judgePowerCuts(v)
 	h.judgePartitions(v)
 	h.judgeLinks(v)
 	h.judgeVerification(v)

@@ -15,7 +15,8 @@ import (
 // whole share. A node that has returned with its data only catches up: if it waited for moves too,
 // a restart of all nodes during a long move would leave none of them ready.
 //
-// No node waits for a partition without a majority, because it could not help there.
+// No node waits for a partition without a majority, or for one that needs a missing node after a power cut,
+// because it could not help there.
 func (v *View) WhyNotReady(joined bool) string {
 	st := v.Status
 	if st.Forming > 0 {
@@ -33,7 +34,8 @@ func (v *View) WhyNotReady(joined bool) string {
 		others = slices.Clone(st.Meta.Voters)
 	}
 	for _, p := range st.Partitions {
-		if c := v.replicas(&p); c.live < c.majority {
+		isMissed := func(voter string) bool { return v.Down(voter) && v.needsLogOf(&p, voter) }
+		if c := v.replicas(&p); c.live < c.majority || slices.ContainsFunc(p.Voters, isMissed) {
 			continue
 		}
 		if v.isBehind(&p, self.ID, isNew) {
@@ -64,7 +66,7 @@ func (v *View) isBehind(p *wire.PartitionStatus, node string, isNew bool) bool {
 		return needed && slices.Contains(p.Target, node)
 	}
 	current := slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool {
-		return r.Node == node && isCurrent(p, &r)
+		return r.Node == node && v.isCurrent(p, &r)
 	})
 	return !current || v.Down(p.Leader) || v.Damaged(p.Number, node)
 }

@@ -99,7 +99,7 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 			continue
 		}
 		c.live++
-		if isCurrent(p, &r) {
+		if v.isCurrent(p, &r) {
 			c.current++
 		}
 	}
@@ -111,7 +111,10 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 }
 
 // isCurrent reports whether a replica has the whole log, or receives it continuously.
-func isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
+func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
+	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.InDoubt, p.Number) {
+		return false // its leader may still count the entries that it has lost
+	}
 	hasAll := p.Commit > 0 && r.Match >= p.Commit
 	return hasAll || r.State == "" || r.State == "replicate"
 }

@@ -37,6 +37,9 @@ func (f *Fence) Append(dst []byte) []byte { return varint.Append(append(dst, kin
 // IsPrepare reports whether an encoded message is a Prepare.
 func IsPrepare(b []byte) bool { return len(b) > 0 && b[0] == kindPrepare }
 
+// IsFence reports whether an encoded message is a Fence.
+func IsFence(b []byte) bool { return len(b) > 0 && b[0] == kindFence }
+
 // Decode reads a message. The body of a Prepare is a view into b.
 func Decode(b []byte) (m Message, err error) {
 	r := exchange.NewReader(b)

@@ -10,6 +10,7 @@
 //	STARTS        this node's starts, and how far it has seen its peers get (peers.Starts)
 //	JOINING       whether a node that has joined is still waiting for its replicas
 //	HALTED        the groups whose replicas have halted, if there are any ([Dir.MarkHalted])
+//	POWER         with a weak fsync policy: whether the log may have an unsynced end, and the last power cut
 //	OPERATOR      the password of the user node-operator, new at each start
 //	log/          the log's segments (package wal)
 //	snapshots/    snapshot files (package snapshot)

@@ -11,6 +11,8 @@ const (
 	StartsFile = "STARTS"
 	// JoiningFile holds true from the first start of a node that joins until it has its replicas.
 	JoiningFile = "JOINING"
+	// PowerFile lets a node with a weak fsync policy recognize a power cut.
+	PowerFile   = "POWER"
 	haltedFile  = "HALTED"
 	stateFormat = "vegadb-state"
 	statePrefix = "json "
@@ -58,3 +60,6 @@ func (d *Dir) MarkHalted(group uint32) error {
 	d.halted.Store(groups)
 	return d.Store(haltedFile, groups)
 }
+
+// CacheID is vfs.FS.CacheID for this directory.
+func (d *Dir) CacheID() string { return d.fs.CacheID(d.file(lockFile)) }

@@ -127,6 +127,7 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 		if st.Leads && group > 0 {
 			s.OfferCatchUp(&st)
 		}
+		s.excuseVoters(&st, pl, view)
 		// A partition without Actual is new, and the meta state does not have its replicas yet.
 		placementKnown := s.Meta.Current() && len(pl.Actual) > 0
 		switch {
@@ -146,6 +147,18 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 	}
 	if moving {
 		s.Mover.schedule.soon.Store(true) // poll, because no event reports that a replica has caught up
+	}
+}
+
+// excuseVoters keeps a replica from waiting after a power cut for voters that will never answer.
+func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view *meta.State) {
+	// A replica that has missed a change of members may know only former voters. It needs none of them: that change
+	// has made all earlier entries durable on a majority, and the replica has synced all later ones.
+	missedChange := pl.ActualIndex > st.Conf.Index
+	for _, voter := range st.Awaited {
+		if missedChange || view.Tombstoned(voter.Node) || s.Peers.IsDamaged(st.Group, voter) {
+			s.Loop.Host().StopWaiting(st.Group, voter.ID)
+		}
 	}
 }
 

@@ -100,6 +100,7 @@ func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.Partition
 	if mode == partition.ModeRaft {
 		st, ok := k.Loop.Host().Status(partition.GroupID(p.Number))
 		r.Node.AppliedLag += st.Commit - min(st.Applied, st.Commit)
+		addDoubt(&r.Node, p.Number, &st)
 		if !ok || !st.Leads {
 			return
 		}
@@ -114,6 +115,24 @@ func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.Partition
 	}
 	r.Node.Leads++
 	r.Partitions = append(r.Partitions, s)
+}
+
+// addDoubt adds what the replica of a partition lacks after a power cut.
+func addDoubt(node *wire.NodeStatus, number int, st *raftgroup.Status) {
+	if !st.InDoubt {
+		return
+	}
+	node.InDoubt = append(node.InDoubt, number)
+	if st.Leader != 0 {
+		return
+	}
+	if node.WaitsFor == nil {
+		node.WaitsFor = map[string][]int{}
+	}
+	for _, voter := range st.Awaited {
+		id := voter.Node.String()
+		node.WaitsFor[id] = append(node.WaitsFor[id], number)
+	}
 }
 
 // describeGroup adds the leader's view of a Raft group. progress has the other replicas by their ids.

@@ -284,6 +284,10 @@ type NodeStatus struct {
 	// Halted are the partitions whose replica on this node has halted, because it contradicts its leader.
 	// -1 stands for the meta group.
 	Halted []int `json:"halted,omitempty"`
+	// InDoubt are the partitions whose replica on this node may have lost entries in a power cut, and has not
+	// caught up yet. WaitsFor lists those without a leader, under each node whose log they must see first.
+	InDoubt  []int            `json:"in_doubt,omitempty"`
+	WaitsFor map[string][]int `json:"waits_for,omitempty"`
 	// SetBack are the nodes that this one knows to run on an old copy of their data directory. It may be one of them.
 	SetBack []string `json:"set_back,omitempty"`
 	// NewerProtocol is the newest version of the peer protocol that the node knows, if the cluster still uses

@@ -5,6 +5,7 @@ package faultfs
 import (
 	"encoding/gob"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
@@ -123,6 +124,11 @@ func (j *journal) SyncDir(dir string) error     { return j.onName(vfs.OpSyncDir,
 func (j *journal) Create(name string) (vfs.File, error)        { return j.open(vfs.OpCreate, name) }
 func (j *journal) Open(name string) (vfs.File, error)          { return j.open(vfs.OpOpen, name) }
 func (j *journal) OpenReadWrite(name string) (vfs.File, error) { return j.open(opOpenReadWrite, name) }
+
+// CacheID changes with each new journal. The file itself is of no use, because each process exports it again.
+func (j *journal) CacheID(string) string {
+	return j.FS.CacheID(filepath.Join(journalDir(j.root), "base"))
+}
 
 // journaledFile is an open file whose changes are recorded.
 type journaledFile struct {

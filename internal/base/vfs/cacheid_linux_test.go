@@ -1,0 +1,28 @@
+package vfs
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+func TestCacheID_SurvivesALockButNotACopy(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "LOCK")
+	idAtStart := func() string {
+		lock, err := OS().Lock(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer lock.Close()
+		return OS().CacheID(name)
+	}
+	first := idAtStart()
+	if second := idAtStart(); first == "" || second != first {
+		t.Errorf("CacheID = %q and then %q, want the same id twice", first, second)
+	}
+	if err := ReplaceFile(OS(), name, ""); err != nil {
+		t.Fatal(err)
+	}
+	if idAtStart() == first {
+		t.Errorf("CacheID of a copy = %q, want another id than that of the original", first)
+	}
+}

@@ -1,0 +1,5 @@
+//go:build !linux && !darwin
+
+package vfs
+
+func (osFS) CacheID(string) string { return "" }

@@ -1,0 +1,126 @@
+package raftgroup_test
+
+import (
+	"testing"
+)
+
+// excuseVoters does what package replicas does for a replica that has missed a change of members.
+func (n *node) excuseVoters() {
+	s, _ := n.status()
+	for _, voter := range s.Awaited {
+		if reported := n.w.admin.reported; reported != nil && reported.Index > s.Conf.Index {
+			n.host.StopWaiting(testGroup, voter.ID)
+		}
+	}
+}
+
+func TestPowerCut_OneForgetfulNodeLosesNothingInRandomHistories(t *testing.T) {
+	for i := range uint64(*seeds) {
+		h := newHistory(t, *firstSeed+i)
+		h.w.weakFsync = true
+		if s, _ := h.w.at(1).status(); len(s.Conf.Voters) > 1 {
+			h.w.forgetful = h.w.nodes[:1]
+		}
+		h.run()
+	}
+}
+
+// weakWorld returns three voters and a spare node, which all lose their unsynced records in cutPower.
+func weakWorld(t *testing.T) *world {
+	w := newWorld(t, 3, 1, 1)
+	w.weakFsync = true
+	w.forgetful = w.nodes
+	w.quiesce()
+	return w
+}
+
+func (n *node) cutPower() {
+	n.disk.records = n.disk.records[:n.disk.synced]
+	n.crash()
+}
+
+// mustPut writes twice, so that the logs also record the commit of the first write.
+func (w *world) mustPut() {
+	for range 2 {
+		o := w.witness.put(w.mustLead(), "k", 10)
+		w.until("a write is acknowledged", func() bool { return o.over && o.err == nil })
+	}
+}
+
+func TestPowerCut_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
+	for _, role := range []string{"leader", "follower"} {
+		w := weakWorld(t)
+		victim := w.mustLead()
+		keeper := w.follower()
+		if role == "follower" {
+			victim, keeper = keeper, victim
+		}
+		behind := w.at(6 - victim.index - keeper.index)
+		w.isolate(behind, true)
+		w.mustPut()
+		victim.cutPower()
+		w.isolate(behind, false)
+		w.isolate(keeper, true)
+		victim.start()
+		w.run(10_000)
+		s, _ := victim.status()
+		if w.leader() != nil || len(s.Awaited) != 1 || s.Awaited[0].ID != keeper.replica() {
+			t.Fatalf("the former %s waits for %v, want no leader without node %d:\n%s",
+				role, s.Awaited, keeper.index, w.describe())
+		}
+		w.quiesce()
+	}
+}
+
+func TestPowerCut_ReturningFollowerCostsNoElectionTimeout(t *testing.T) {
+	w := weakWorld(t)
+	w.mustPut()
+	w.run(1000)
+	victim := w.follower()
+	victim.cutPower()
+	victim.start()
+	w.run(400)
+	if s, _ := victim.status(); s.InDoubt || w.leader() == nil {
+		t.Fatalf("the follower has not caught up within 400 ms:\n%s", w.describe())
+	}
+	w.quiesce()
+}
+
+func TestPowerCut_OfAllKeepsAWriteThatOneReplicaHasSynced(t *testing.T) {
+	for index := 1; index <= 4; index++ {
+		w := weakWorld(t)
+		keeper := w.at(index)
+		if keeper.replica() == 0 {
+			w.until("a learner", func() bool { return w.admin.addLearner(keeper) })
+			w.run(100)
+			w.quiesce()
+		}
+		w.mustPut()
+		w.quiesce()
+		keeper.sync()
+		for _, n := range w.nodes {
+			n.cutPower()
+			n.start()
+		}
+		w.isolate(keeper, true)
+		w.run(5000)
+		w.quiesce() // the witness notices if another entry gets the index of a write
+	}
+}
+
+func TestPowerCut_ThatLookedLikeACrashIsNoticedByTheLeader(t *testing.T) {
+	w := weakWorld(t)
+	w.mustPut()
+	w.quiesce()
+	victim := w.follower()
+	s, _ := victim.status()
+	victim.cutPower()
+	w.weakFsync = false
+	victim.start()
+	losses := 0
+	victim.host.AfterCrash(map[uint32]uint64{testGroup: s.Term}, func() { losses++ })
+	w.quiesce()
+	if losses != 1 {
+		t.Errorf("the host has reported %d losses, want 1", losses)
+	}
+}

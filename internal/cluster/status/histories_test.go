@@ -1,0 +1,33 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func TestPowerCut_ReplicaInDoubtDelaysHealthAndReadiness(t *testing.T) {
+	ids := []string{"a", "b", "c"}
+	st := &wire.ClusterStatus{Node: "a", Replicas: 3, Partitions: []wire.PartitionStatus{{Leader: "c", Voters: ids}}}
+	st.Meta.Leader = "b"
+	st.Meta.Voters = ids
+	p := &st.Partitions[0]
+	for _, id := range ids {
+		st.Nodes = append(st.Nodes, wire.NodeStatus{ID: id, PeerAddr: id, State: wire.NodeActive, Replicas: 1})
+		p.Replicas = append(p.Replicas, wire.ReplicaStatus{Node: id, Role: wire.ReplicaVoter})
+	}
+	check := func(when string, verdict Verdict, ready bool) {
+		t.Helper()
+		health := Judge(st)
+		if why := New(st).WhyNotReady(false); health.Verdict != verdict || (why == "") != ready {
+			t.Errorf("%s: the status is %q and WhyNotReady %q, want %v and ready = %v",
+				when, health.Line(), why, verdict, ready)
+		}
+	}
+	check("before the cut", Healthy, true)
+	st.Nodes[0].InDoubt = []int{0}
+	check("in doubt", Degraded, false)
+	st.Nodes[2].State = wire.NodeDown
+	st.Nodes[0].WaitsFor = map[string][]int{"c": {0}}
+	check("waiting for a missing node", Unavailable, true) // for the sake of other partitions
+}
