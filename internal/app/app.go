@@ -152,6 +152,7 @@ func (n *Node) open() error {
 		Live:            n.live,
 		UserManager:     n.users,
 		Removal:         n.removal,
+		ProofAge:        n.node.Status().ProofAge,
 		Shutdown:        n.cfg.OnShutdown,
 		SettingsChanged: n.cfg.OnSettings,
 		RewriteSettings: n.cfg.OnRewrite,
@@ -259,8 +260,8 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 		case err := <-ended:
 			return err
 		case <-time.After(majorityTimeout):
-			if n.node.Status().Detached() != "" { // otherwise the node probably has a majority, and is only slow
-				return nil
+			if status := n.node.Status(); status.Detached() != "" || !status.Cluster.HearsMetaLeader() {
+				return nil // otherwise the node probably has a majority, and is only slow
 			}
 		case <-waiting.Done():
 			return nil

@@ -32,6 +32,8 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		Archiver: n.archiver,
 		OnWait:   c.OnWaitForCluster,
 
+		RequestTimeout: c.ProxyTimeout,
+
 		FirstUsers:   n.users.FirstUsers(),
 		UsersChanged: n.users.Changed,
 		UsersProblem: n.users.Problem,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -47,6 +48,8 @@ func (r *Router) State() stats.State {
 		s.What = "waiting for the users of the cluster; the log says why"
 	} else if address := r.proxy.UnreachableLeader(); address != "" {
 		s.Reason = "this router cannot reach the node at " + address + ", which leads a partition"
+	} else if r.proxy.ProofAge() > nodeapi.CutOffAfter {
+		s.Reason = "this router is cut off: it reaches no leader of any partition; see vega-client cluster status"
 	}
 	s.Ready = s.What == "" && s.Reason == ""
 	return s

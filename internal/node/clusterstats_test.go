@@ -67,7 +67,7 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 	})
 }
 
-// A node reports that it is detached if it knows no leader of the meta group, or if it was removed.
+// A node reports that it is detached if it reaches no leader, or if it was removed.
 func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -83,7 +83,8 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		c.nodes[1] = nil
 		c.nodes[2] = nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // on the simulated clock
-		time.Sleep(time.Until(time.UnixMilli(left.member.LastContact()).Add(time.Minute)))
+		age, _ := left.gossip.ProofAge()
+		time.Sleep(time.Minute - age)
 		if why := left.status.Detached(); !strings.Contains(why, "for 1m0s") {
 			t.Errorf("out of touch for a minute: %q", why)
 		}

@@ -114,6 +114,8 @@ type ClusterOptions struct {
 	GroupCommitFrom int           // see raftgroup.Options
 	LargeFrom       int           // members from which the cluster is large (peers/relay.go); 0: 13
 	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
+	NoProbes        bool          // see peers.GossipConfig; for the same scenarios
+	RequestTimeout  time.Duration // see raftgroup.Options
 	SecretCreated   bool          // Secret was created at this start, so no other node can have it
 	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crosspartition.Period
 	TLS             *tls.Config

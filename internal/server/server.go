@@ -82,6 +82,9 @@ func (s *Server) Start(addr string) error {
 	s.CheckConnections(s.Live.Current())
 	s.Background.Go(s.RunReaper)
 	s.Background.Go(s.native.RunPusher)
+	if s.HasProxy() {
+		s.Background.Go(s.redis.CloseWaitingClients)
+	}
 	if !s.HasNode() {
 		s.Background.Go(s.redis.PollNodes)
 	}

@@ -27,6 +27,7 @@ type disk struct {
 
 	slow   time.Duration // maximum extra time of a sync
 	stall  time.Time     // no sync ends before
+	frozen bool          // the stall delays all changes, not only syncs
 	fails  vfs.Kind      // the failAt-th operation of this kind from now fails with EIO
 	failAt int           // 0: none
 	failed bool          // an operation has failed; the process may end
@@ -123,6 +124,9 @@ func (d *disk) before(op vfs.Op) error {
 	if !op.Kind.Changes() {
 		return nil
 	}
+	if d.frozen {
+		d.awaitEndOfStall()
+	}
 	if op.Kind == vfs.OpCreate {
 		d.delayFirstSnapshot(op.Name)
 	}
@@ -149,9 +153,20 @@ func (d *disk) before(op vfs.Op) error {
 // sync takes the time of a sync.
 func (d *disk) sync() {
 	time.Sleep(100*time.Microsecond + upTo(d.rng, 900*time.Microsecond+d.slow))
+	d.awaitEndOfStall()
+}
+
+func (d *disk) awaitEndOfStall() {
 	for left := time.Until(d.stall); left > 0; left = time.Until(d.stall) {
 		time.Sleep(min(left, 10*time.Millisecond)) // a stall can be ended early
 	}
+}
+
+// hang blocks all syncs until end is called. A frozen disk blocks all other changes, too.
+func (d *disk) hang(frozen bool) (end func()) {
+	d.stall = time.Now().Add(time.Hour)
+	d.frozen = frozen
+	return d.heal
 }
 
 // fill fills the disk, or frees the space again.
@@ -166,6 +181,7 @@ func (d *disk) fill(full bool) {
 // heal ends all faults.
 func (d *disk) heal() {
 	d.slow = 0
+	d.frozen = false
 	d.stall = time.Time{}
 	d.failAt = 0
 	d.cutAt = 0

@@ -70,6 +70,13 @@
 //     With automatic splits, there are enough partitions for the nodes (autosplits.go).
 //  8. The consistency check reaches every replica of every partition. No batch is pending for more than 5 seconds.
 //
+// These rules hold during a lasting fault of one node: a disk that hangs or is full, a cut in one or both
+// directions, a pause, or its death (lasting.go):
+//
+//  9. The majority serves. The other nodes stay ready, and after 7 seconds none of their commands fails.
+//  10. A ready node answers: the same holds for the sick node whenever it is ready. Ready or not, a running
+//     node answers each command in time, or closes its connection.
+//
 // # Not in the model
 //
 //   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.

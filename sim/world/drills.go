@@ -35,7 +35,9 @@ var drills = []struct {
 	{featureBlackHole, drill.blackHole},
 	{featureEmptyVolumes, drill.emptyVolumes},
 	{featureLongOutage, drill.longOutage},
-	{featureBridge, drill.bridge}, // the last one, because the leaders move back half a minute later
+	// These come last, because the leaders can take half a minute to move back.
+	{featureBridge, drill.bridge},
+	{featureLasting, drill.lasting},
 }
 
 // runDrills runs the drills of this run. The cluster must be healthy after each.

@@ -36,6 +36,10 @@ func (c *Config) drawFeatures() string {
 	var drawn []string
 	for _, f := range features {
 		excluded := slices.ContainsFunc(drawn, func(name string) bool { return listed(f.without, name) })
+		isPolicy := f.name == featureEverySec || f.name == featureNever
+		if isPolicy && slices.Contains(drawn, featureLasting) {
+			f.oneIn = 3 // each policy meets a hung disk in another way
+		}
 		if !excluded && c.random("draw "+f.name).IntN(f.oneIn) == 0 {
 			drawn = append(drawn, f.name)
 		}

@@ -37,6 +37,8 @@ const (
 	featureEmptyVolumes = "empty-volumes"
 	featureLongOutage   = "long-outage"
 	featureBridge       = "bridge"
+
+	featureLasting = "lasting" // one node has a lasting fault: see lasting.go
 )
 
 // clusterFeatures are settings of the nodes, and things that an operator does.
@@ -51,6 +53,7 @@ var clusterFeatures = []feature{
 	{featureAutoSplits, 10, ""},
 	{featureLimits, 10, "single"},
 	{featureNeighbours, 12, ""},
+	{featureLasting, 6, "single"},
 	{featureEverySec, 10, ""},
 	{featureNever, 20, "everysec"},
 	{featureWiped, 30, "single"},
@@ -60,11 +63,11 @@ var clusterFeatures = []feature{
 	{featureLongCommand, 30, "single"},
 	{featureMissedSplit, 30, "single,wrong-clock"},
 	{featureQuietSplit, 30, "single,wrong-clock,long-entries"},
-	{featureBlackHole, 30, "single,wrong-clock"},
+	{featureBlackHole, 30, "single,wrong-clock,lasting"},
 	{featureRelay, 8, ""},
 	{featureHealthy, 4, ""},
 	{featureForming, 8, "single"},
 	{featureEmptyVolumes, 30, "single"},
 	{featureLongOutage, 30, "single"},
-	{featureBridge, 30, "single"},
+	{featureBridge, 30, "single,lasting"},
 }

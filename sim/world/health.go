@@ -100,7 +100,9 @@ func (d drill) emptyVolumes() error {
 }
 
 // passesReadiness reports whether /readyz would answer 200.
-func (m *machine) passesReadiness() bool { return m.ready() && m.running.node.State().Ready }
+func (m *machine) passesReadiness() bool {
+	return m.ready() && !m.running.paused && m.running.node.State().Ready
+}
 
 // longOutage keeps a node off for longer than replace-after. Another node is destroyed just
 // before it returns, so the cluster needs the votes of the first one.

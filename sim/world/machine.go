@@ -49,7 +49,8 @@ type processRun struct {
 	network    *simnet.Process
 	node       *vegadb.Node // nil: not launched yet
 	ready      bool         // the node has its data
-	standalone bool         // the node has no peer address
+	paused     bool
+	standalone bool // the node has no peer address
 }
 
 func newMachine(w *World, number int) *machine {
@@ -187,14 +188,21 @@ func (m *machine) cutPower() {
 // pause stops the process for some time.
 func (m *machine) pause(d time.Duration) {
 	if m.running != nil {
-		m.running.goroutines.Stop()
+		m.stopGoroutines()
 		m.w.later(d, m.resume)
 	}
+}
+
+// stopGoroutines pauses the running process until resume is called.
+func (m *machine) stopGoroutines() {
+	m.running.paused = true
+	m.running.goroutines.Stop()
 }
 
 // resume ends a pause.
 func (m *machine) resume() {
 	if m.running != nil {
+		m.running.paused = false
 		m.running.goroutines.Resume()
 	}
 }

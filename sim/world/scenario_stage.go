@@ -160,7 +160,10 @@ func (s *stage) configure(m *machine, c vegadb.Config) vegadb.Config {
 	c.SnapshotLogBytes = 32 << 10
 	// This replaces the small sizes of other runs, so that a follower that was away gets entries
 	// instead of a snapshot.
-	c.Machine.Adjust = func(o *node.Options) { o.Cluster.KeepLeaders = true }
+	c.Machine.Adjust = func(o *node.Options) {
+		o.Cluster.KeepLeaders = true
+		o.Cluster.NoProbes = true // a diagram would show them as reads
+	}
 	c.Machine.FS = vfs.Inject(c.Machine.FS, func(op vfs.Op) error {
 		if op.Kind == vfs.OpRename {
 			var index uint64

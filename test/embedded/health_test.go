@@ -470,8 +470,8 @@ func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
 					t.Errorf("PUBSUB NUMPAT = %q, want 0", got)
 				}
 				got := resptest.Dial(t, addrOf(silent)).Do("PUBSUB", "NUMPAT")
-				if !strings.HasPrefix(got, "-") {
-					t.Errorf("at the node that is cut off, PUBSUB NUMPAT = %q, want an error", got)
+				if !strings.Contains(got, "closed the connection") {
+					t.Errorf("at the node that is cut off, PUBSUB NUMPAT = %q, want a disconnect", got)
 				}
 			})
 		})

@@ -241,7 +241,7 @@ func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
 func TestPipeline_LocalReadBehindAScriptNeedsNoLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 1)
+		cluster := startThreeNodes(t, 1, withoutProbes(t))
 		c := dialRESP3(t, cluster.Addrs()[0], "SET a 1", "VEGA CONSISTENCY local")
 		soon(t, "1", func() string { return c.Words("GET a") })
 		here := dialRESP3(t, cluster.RedisClusterAddrs()[0], "READONLY", "VEGA CONSISTENCY local")

@@ -16,9 +16,10 @@ import (
 )
 
 // startThreeNodes starts a cluster with this number of partitions.
-func startThreeNodes(t *testing.T, partitions int) *vegadb.DevCluster {
+func startThreeNodes(t *testing.T, partitions int, options ...func(*vegadb.Config)) *vegadb.DevCluster {
 	t.Helper()
-	return vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = partitions })
+	options = append(options, func(c *vegadb.Config) { c.Partitions = partitions })
+	return vegadbtest.StartCluster(t, 3, options...)
 }
 
 func TestClientPort_EveryNodeAnswersForTheWholeCluster(t *testing.T) {

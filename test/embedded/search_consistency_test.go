@@ -117,7 +117,7 @@ func TestSearch_SeesEachWriteAlsoAfterASplitAFailoverAndARestart(t *testing.T) {
 func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 2)
+		cluster := startThreeNodes(t, 2, withoutProbes(t))
 		c := newSearcher(t, cluster.Addrs()[2], 0)
 		c.expect("OK", createNumbers)
 		c.expect("1", "HSET doc:1 n 1")

@@ -244,7 +244,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 	})
 }
 
-func TestBlockingPop_ReportsAnUnknownOutcomeWhenItsClientStopsWaiting(t *testing.T) {
+func TestBlockingPop_NeverAnswersNilWhileItsOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
 	const wait = 8 * time.Second
 	for name, pop := range map[string]string{"its timeout": "BLPOP q 8", "CLIENT UNBLOCK": "BLPOP q 0"} {
@@ -263,9 +263,8 @@ func TestBlockingPop_ReportsAnUnknownOutcomeWhenItsClientStopsWaiting(t *testing
 				admin.WantWords("1", "CLIENT UNBLOCK "+id)
 			}
 			reply := c.Receive()
-			if took := time.Since(began); !strings.Contains(reply, "may or may not") ||
-				(took-wait).Abs() > time.Second {
-				t.Errorf("got %q after %v, want an unknown outcome after %v", reply, took, wait)
+			if took := time.Since(began); !resptest.Lost(reply) || (took-wait).Abs() > time.Second {
+				t.Errorf("got %q after %v, want the cut-off router to disconnect after %v", reply, took, wait)
 			}
 		})
 	}

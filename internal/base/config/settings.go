@@ -57,6 +57,7 @@ func listenSettings(c *Server) []*Setting {
 			Help: "timeout for a request that this node forwards to another one, including retries",
 			Detail: "After a timeout, the outcome of a write is unknown. An election takes up to two seconds. " +
 				"The time behind earlier requests that make progress does not count. " +
+				"It also limits the wait for a leader on this node that makes no progress. " +
 				"Raise the setting if a single script or command runs for seconds.",
 			value: durationValue(&c.ProxyTimeout, 10*time.Millisecond, 10*time.Minute),
 		},

@@ -161,6 +161,8 @@ func (s *session) setupCommands() (commands [][]string) {
 		commands = append(commands, []string{"HELLO", "3"})
 	}
 	commands = append(commands, []string{"PING"}) // shows that the server answers
+	// A node that is cut off gives this library its errors, instead of closing the connection.
+	commands = append(commands, []string{"CLIENT", "SETINFO", "LIB-NAME", "vega-client"})
 	if s.conn.database != 0 {
 		commands = append(commands, []string{"SELECT", strconv.Itoa(s.conn.database)})
 	}

@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// CutOffAfter is the time without a working leader after which a node or router counts as cut off. It is enough
+// for several elections.
+const CutOffAfter = 5 * time.Second
+
 // Local is the node of this process. Without a node, all fields are nil. The methods work in both cases.
 type Local struct {
 	State      State

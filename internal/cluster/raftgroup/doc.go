@@ -58,7 +58,8 @@
 //   - Messages of other replicas cannot make Raft panic. Impossible messages are refused. If such a message
 //     shows that a replica has lost data, the loop ends.
 //   - Neither a full disk nor an entry that takes long to apply stops heartbeats and reads of other groups.
-//     With wal.Always, a disk that hangs does not either.
+//     With wal.Always, a disk that hangs does not either, until the log's queue is full.
+//   - With Options.RequestTimeout, no proposal or read waits forever for a disk that hangs.
 //
 // It leaves out the content and transfer of snapshots ([Snapshots]), the truncation of the log, the choice of
 // replicas and leaders ([Supervisor]), and the deduplication of repeated writes.
@@ -75,7 +76,7 @@
 // The files in testdata/traces show step by step what the groups do, for example in an election. The rest is:
 //
 //	interfaces       machine, environment, options, member
-//	the loop         loop, inbox, full_disk
+//	the loop         loop, inbox, full_disk, deadline
 //	the groups       host, replica, effects, receive, ordered, status, stats, memlog
 //	bad networks     impeded: a leader that cannot commit steps down, although its heartbeats arrive
 //	bad followers    stuck: a follower answers heartbeats, but takes no entries
@@ -93,7 +94,8 @@
 // [Loop] owns one goroutine, the only one that uses its Host. During a long apply, a new goroutine takes its
 // place, and the old one only finishes its [Batch], the committed entries of one group. Run returns when all these
 // goroutines are done. The loop waits for nothing but the log: while its queue is full, while it prepares a
-// segment, and for the writes and fsyncs that a weak policy needs immediately.
+// segment, and for the writes and fsyncs that a weak policy needs immediately. If such a wait takes seconds,
+// another goroutine borrows the Host to fail the waiting requests (deadline.go).
 //
 // The only lock is that of the [Inbox]. Nothing outside is called while it is held, so a caller may hold its
 // own locks, except around DoAndWait and Receive, which wait for the loop.

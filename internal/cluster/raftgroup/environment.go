@@ -68,7 +68,7 @@ type Supervisor interface {
 // DiskMonitor learns of trouble with the log's disk: see full_disk.go.
 type DiskMonitor interface {
 	// NoSpace is called for a proposal while the disk is full. lacks is set if the log has no space for this
-	// proposal. It returns an error to refuse the proposal.
+	// proposal. It returns an error to refuse the proposal: wal.ErrBusy if another node could take it.
 	NoSpace(group uint32, lacks bool) error
 	// Full reports that the disk has become full, or is no longer full. freeBytes still fit into the log.
 	Full(full bool, freeBytes int64)

@@ -60,7 +60,7 @@ func (w *logWriter) checkSpace() {
 	if w.full {
 		needed = w.reserve
 	}
-	full := w.HasBacklog() || (limited && free < needed)
+	full := w.HasBacklog() || (limited && (free < needed || w.NowMs() < w.fullUntil))
 	if full != w.full {
 		w.full = full
 		w.disk.Full(full, free+left)
@@ -81,22 +81,29 @@ func (w *logWriter) claim(keep int64, sizes ...int) error {
 			need += size
 		}
 	}
-	var pause backoff.Pause
-	for need > w.freeBytes || largest > w.batchBytes() {
-		err := w.log.Prepare(need, largest)
-		if err == nil {
-			w.freeBytes = max(w.freeBytes, need)
-			break
+	if need > w.freeBytes || largest > w.batchBytes() {
+		if err := w.prepare(need, largest); err != nil {
+			return err
 		}
-		if !errors.Is(err, wal.ErrBusy) {
+		w.freeBytes = max(w.freeBytes, need)
+	}
+	w.claimed = need - keep
+	return nil
+}
+
+// prepare is Log.Prepare, but waits while the log is busy.
+func (w *logWriter) prepare(size, largest int64) error {
+	w.wait.begin()
+	defer w.wait.end()
+	var pause backoff.Pause
+	for {
+		if err := w.log.Prepare(size, largest); !errors.Is(err, wal.ErrBusy) {
 			return err
 		}
 		if err := w.pause(pause.Next(segmentPauses)); err != nil {
 			return err
 		}
 	}
-	w.claimed = need - keep
-	return nil
 }
 
 // Disks describes which nodes of a cluster have full disks.
@@ -137,11 +144,19 @@ func (w *logWriter) admit(p *Proposal) error {
 	if err != nil && !lacks {
 		return err
 	}
-	if lacks || w.full {
-		return w.disk.NoSpace(p.Group, lacks)
+	if !lacks && !w.full {
+		return nil
 	}
-	return nil
+	err = w.disk.NoSpace(p.Group, lacks)
+	if lacks && errors.Is(err, wal.ErrBusy) {
+		// Smaller entries may still fit. But only a node that counts as full gives up its leaderships.
+		w.fullUntil = w.NowMs() + yieldMs
+	}
+	return err
 }
+
+// yieldMs is how long a node counts as full after a write for which only other nodes had space.
+const yieldMs = 30_000
 
 // ProposeMeta proposes a command of the meta group. It may use the reserve. Call it only on the loop.
 func (w *logWriter) ProposeMeta(entry []byte) {
@@ -217,6 +232,10 @@ const StallTimeout = stallTimeoutMs * time.Millisecond
 func (w *logWriter) checkStall() {
 	stalled := len(w.unsynced) > 0 &&
 		w.NowMs()-w.unsynced[0].since > stallTimeoutMs+w.unsynced[0].bytes/slowDiskBytesPerMs
+	w.setStalled(stalled)
+}
+
+func (w *logWriter) setStalled(stalled bool) {
 	if stalled != w.stalled {
 		w.stalled = stalled
 		w.disk.Stalled(stalled)

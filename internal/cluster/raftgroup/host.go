@@ -147,12 +147,7 @@ func (h *Host) Remove(group uint32) {
 	delete(h.replicas, group)
 	h.order = slices.DeleteFunc(h.order, func(o *replica) bool { return o == r })
 	h.unsynced = slices.DeleteFunc(h.unsynced, func(b batchResponses) bool { return b.r == r })
-	h.early = slices.DeleteFunc(h.early, func(e earlyWait) bool {
-		if e.r == r {
-			r.proposals.fail(e.Waiter, ErrUnknown)
-		}
-		return e.r == r
-	})
+	r.failEarly()
 }
 
 // Now sets the time in ms. The clock must never go back.

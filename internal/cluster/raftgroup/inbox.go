@@ -34,10 +34,11 @@ type Inbox struct {
 
 // requests are the events that have arrived for one iteration of the loop.
 type requests struct {
-	frames    []Frame
-	proposals []Proposal
-	reads     []Read
-	calls     []func()
+	frames      []Frame
+	proposals   []Proposal
+	reads       []Read
+	calls       []func()
+	inspections []func()
 
 	frameBytes, proposalBytes int
 	wokenForReads             bool
@@ -96,22 +97,30 @@ func (in *Inbox) unlockAndWakeForReads(due bool) {
 }
 
 // Do calls f on the loop's goroutine, where it may use Loop.Host. If the loop ends first, f is not called.
-func (in *Inbox) Do(f func()) bool {
+func (in *Inbox) Do(f func()) bool { return in.enqueue(&in.waiting.calls, f) }
+
+// enqueue appends f to one of the lists in waiting.
+func (in *Inbox) enqueue(list *[]func(), f func()) bool {
 	in.mu.Lock()
 	if in.closed {
 		in.mu.Unlock()
 		return false
 	}
-	in.waiting.calls = append(in.waiting.calls, f)
+	*list = append(*list, f)
 	in.mu.Unlock()
 	in.Wake()
 	return true
 }
 
 // DoAndWait is like Do, but waits until f has returned. It returns false if the loop has ended.
-func (in *Inbox) DoAndWait(f func()) bool {
+func (in *Inbox) DoAndWait(f func()) bool { return in.enqueueAndWait(&in.waiting.calls, f) }
+
+// Inspect is DoAndWait for a function that changes nothing. It also returns while the loop's disk hangs.
+func (in *Inbox) Inspect(f func()) bool { return in.enqueueAndWait(&in.waiting.inspections, f) }
+
+func (in *Inbox) enqueueAndWait(list *[]func(), f func()) bool {
 	returned := make(chan struct{})
-	queued := in.Do(func() {
+	queued := in.enqueue(list, func() {
 		f()
 		close(returned)
 	})
@@ -141,6 +150,16 @@ func (in *Inbox) take(taken *requests, keepProposals bool) {
 	in.emptied.Broadcast()
 }
 
+// takeRefusable takes the waiting requests, except for frames and calls.
+func (in *Inbox) takeRefusable() requests {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	all := in.waiting
+	in.waiting = requests{frames: all.frames, frameBytes: all.frameBytes, calls: all.calls}
+	in.flushed.Store(false)
+	return requests{proposals: all.proposals, reads: all.reads, inspections: all.inspections}
+}
+
 // endIteration publishes the state of the host. If reads have arrived during the iteration and no read round waits for
 // answers, it asks for another iteration.
 func (in *Inbox) endIteration(h *Host) {
@@ -164,10 +183,11 @@ func (in *Inbox) close() {
 // reset empties the requests, and keeps their memory for the next iteration.
 func (r *requests) reset() {
 	*r = requests{
-		frames:    emptied(r.frames),
-		proposals: emptied(r.proposals),
-		reads:     emptied(r.reads),
-		calls:     emptied(r.calls),
+		frames:      emptied(r.frames),
+		proposals:   emptied(r.proposals),
+		reads:       emptied(r.reads),
+		calls:       emptied(r.calls),
+		inspections: emptied(r.inspections),
 	}
 }
 

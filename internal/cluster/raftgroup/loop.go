@@ -24,7 +24,8 @@ type Loop struct {
 	env  Environment
 	stop <-chan struct{}
 
-	taken       requests // of the current iteration
+	taken       requests   // of the current iteration
+	unadmitted  []Proposal // the rest of taken.proposals, which no group has seen yet
 	fx          Effects
 	groupCommit groupCommit
 	ticks       int64 // the time up to which the host has had its ticks, in ticks
@@ -59,6 +60,7 @@ func NewLoop(o Options) *Loop {
 	l.o = &l.host.o
 	l.reserve = LogReserve(o.SegmentBytes, o.Partitions)
 	l.pause = l.sleep
+	l.wait = newDiskWait(l.o, l.refuseRequests)
 	l.groupCommit.threshold = l.o.GroupCommitFrom
 
 	l.maxFrameBytes = l.o.InboxBytes
@@ -165,14 +167,7 @@ func (l *Loop) end() {
 		<-l.applied // the batches use their machines
 	}
 	l.take(&l.taken, false)
-	for _, p := range l.taken.proposals {
-		if p.Waiter != nil {
-			p.Waiter.Failed(wal.ErrClosed)
-		}
-	}
-	for _, r := range l.taken.reads {
-		r.Waiter.Failed(wal.ErrClosed)
-	}
+	failRequests(l.taken.proposals, l.taken.reads, func(uint32) error { return wal.ErrClosed })
 	for len(l.host.order) > 0 {
 		l.host.Remove(l.host.order[0].group)
 	}

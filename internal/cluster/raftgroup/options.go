@@ -19,6 +19,9 @@ type Options struct {
 	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
 	// By default, no frame is delayed.
 	SpareDelayMs int64
+	// RequestTimeout is how long proposals wait for a group that makes no progress, but at least an election
+	// timeout: see deadline.go. By default, they wait for as long as their replica leads.
+	RequestTimeout time.Duration
 	// Classify returns the traits of a proposed entry. By default, no entry has any.
 	Classify func(entry []byte) Traits
 	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
@@ -56,6 +59,10 @@ func (o *Options) setDefaults() {
 	o.TickMs = cmp.Or(o.TickMs, TickMs)
 	o.ElectionTicks = cmp.Or(o.ElectionTicks, ElectionTicks)
 	o.HeartbeatTicks = cmp.Or(o.HeartbeatTicks, 2)
+	if o.RequestTimeout > 0 {
+		electionMs := int64(o.ElectionTicks) * o.TickMs
+		o.RequestTimeout = max(o.RequestTimeout, time.Duration(electionMs)*time.Millisecond)
+	}
 	o.KeepBytes = cmp.Or(o.KeepBytes, 256<<10)
 	o.TotalKeepBytes = cmp.Or(o.TotalKeepBytes, TotalKeepBytes)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))

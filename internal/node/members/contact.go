@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -46,7 +47,7 @@ func (r *refusals) recent(now time.Time) (text string, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, last := range r.byAddr {
-		if now.Sub(last.at) < refusalLogInterval+contactTimeout {
+		if now.Sub(last.at) < refusalLogInterval+nodeapi.CutOffAfter {
 			// if there are several, always choose the same one
 			text = max(text, last.text)
 			found = true
@@ -59,19 +60,12 @@ func (r *refusals) recent(now time.Time) (text string, found bool) {
 const MetaHaltedText = "this node's replica of the meta group has halted, because it contradicts its leader: " +
 	"keep the data directory, ask another node for the status, and see docs/operations.md#a-replica-has-halted"
 
-// contactTimeout is how long a node may have no contact before it reports the problem. An election
-// of the meta group takes about a second.
-const contactTimeout = 5 * time.Second
-
 // Detached returns the reason why clients should not be sent to this node: it was removed from its cluster,
-// or has no contact with the leader of the meta group. It returns "" if the node is fine. The node still
+// or is cut off, which means that its probes fail. It returns "" if the node is fine. The node still
 // executes the requests that it can.
 func (m *Member) Detached() string {
 	if why := m.claimReason(); why != "" {
 		return why
-	}
-	if !m.Dir.HadPeers() {
-		return ""
 	}
 	if view := m.Meta.View(); m.removed.Load() || (view != nil && view.Tombstoned(m.Network.Self())) {
 		return wire.RemovedText
@@ -82,23 +76,36 @@ func (m *Member) Detached() string {
 	if m.Dir.IsHalted(0) {
 		return MetaHaltedText
 	}
-	at := m.LastContact()
-	if at == 0 {
-		return "waiting to hear from the leader of the meta group; are a majority of the " +
-			"cluster's nodes running, and is the network between their peer addresses open?"
+	age, proven := m.Gossip.ProofAge()
+	if age > nodeapi.CutOffAfter {
+		return fmt.Sprintf("this node is cut off: it has reached no working leader for %v; %s",
+			age.Round(time.Second), m.likelyCause())
 	}
-	if silent := time.Duration(m.Peers.NowMs()-at) * time.Millisecond; silent > contactTimeout {
-		why := "this node is cut off, or a majority of the cluster's nodes is down"
-		if text, recent := m.refusals.recent(time.Now()); recent {
-			why = "a peer says: " + text
-		}
-		return fmt.Sprintf("no contact to the leader of the meta group for %v: %s", silent.Round(time.Second), why)
+	if !proven && m.Dir.HadPeers() {
+		return "waiting to reach a leader; " + m.likelyCause()
 	}
 	return ""
 }
 
+// likelyCause tells an operator why the node's probes may fail.
+func (m *Member) likelyCause() string {
+	if m.Own.HasFlag(peers.DiskStalled) {
+		return "its disk does not answer"
+	}
+	if text, recent := m.refusals.recent(time.Now()); recent {
+		return "a peer says: " + text
+	}
+	return "are a majority of the cluster's nodes running, " +
+		"and is the network between their peer addresses open in both directions?"
+}
+
+// HearsMetaLeader reports whether LastContact is at most a few seconds ago.
+func (m *Member) HearsMetaLeader() bool {
+	return m.Peers.NowMs()-m.LastContact() < nodeapi.CutOffAfter.Milliseconds()
+}
+
 // LastContact returns the last time at which this node has heard from the leader of the meta group, on the
-// clock of Peers. While it does, it is on the side of a network partition that has a majority.
+// clock of Peers.
 func (m *Member) LastContact() (at int64) {
 	leader, _ := m.Leaders.Get(0)
 	if leader == m.Network.Self() || (!leader.IsZero() && !m.Peers.Silent(leader)) {

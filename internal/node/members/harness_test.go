@@ -76,7 +76,7 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 	c.Meta = metagroup.New(c.Loop, rand.Reader, nowMs)
 	c.Network = peers.NewNetwork(meta.Describe{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1}, c.Meta, c.Peers, yes, no)
 	c.Gossip = peers.NewGossip(peers.GossipConfig{
-		Network: c.Network, Loop: c.Loop, Leaders: c.Leaders, Own: c.Own,
+		Network: c.Network, Loop: c.Loop, Leaders: c.Leaders, Own: c.Own, NoProbes: true,
 	})
 	m := New(c)
 	err = c.Network.Listen(transport.Options{Cluster: dir.Cluster, Listen: addr, Network: bubble.Network(t), Logger: discard})

@@ -19,7 +19,7 @@ func (m *Member) rediscoverPeers(ctx context.Context) {
 	if view == nil || len(view.Members) < 2 {
 		return
 	}
-	if at := m.LastContact(); at > 0 && m.Peers.NowMs()-at < contactTimeout.Milliseconds() {
+	if m.HearsMetaLeader() {
 		m.Peers.ClearHints() // the meta state has the current addresses again
 		return
 	}

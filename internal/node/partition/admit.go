@@ -117,7 +117,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 	if writes == nil {
 		return nil
 	}
-	if err := w.Writer.spaceFor(p); err != nil {
+	if err := w.Writer.spaceFor(p, false); err != nil {
 		return err
 	}
 	p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
@@ -174,20 +174,23 @@ func (w raftWriter) tooLarge(entry []byte) bool {
 	return size-min(command.OnceBytes(entry), limit) > limit || size > wal.FormatRecordBytes
 }
 
-// spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks.
-func (w *Writer) spaceFor(p *Partition) error {
+// spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks. lacks
+// means that the write does not fit into this node's log.
+func (w *Writer) spaceFor(p *Partition, lacks bool) error {
 	s := w.set
 	full := s.Own.HasFlag(peers.DiskFull)
-	if !full && !s.Peers.AnyHasFlag(peers.DiskFull) {
+	if !full && !lacks && !s.Peers.AnyHasFlag(peers.DiskFull) {
 		return nil
 	}
 	disks := raftgroup.Disks{
 		Self:       s.Leaders.Self(),
-		Full:       full,
-		FullMs:     s.raftLoop.NowMs() - s.Own.DiskFullSince.Load(),
+		Full:       full || lacks,
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
 		// A silent node cannot store the write either.
 		PeerFull: func(node ring.NodeID) bool { return s.Peers.HasFlag(node, peers.DiskFull) || s.Peers.Silent(node) },
+	}
+	if full {
+		disks.FullMs = s.raftLoop.NowMs() - s.Own.DiskFullSince.Load()
 	}
 	err := disks.Refusal(p.raft.Configuration())
 	if err == wal.ErrNoSpace {
@@ -199,10 +202,5 @@ func (w *Writer) spaceFor(p *Partition) error {
 // NoSpace repeats admit's check of the disks for a proposal that still waits in the inbox. It implements that
 // method of raftgroup.DiskMonitor.
 func (w *Writer) NoSpace(group uint32, lacks bool) error {
-	err := w.spaceFor(w.set.all[group-1])
-	if err == nil && lacks {
-		w.RefusedNoSpace.Add(1)
-		return wal.ErrNoSpace
-	}
-	return err
+	return w.spaceFor(w.set.all[group-1], lacks)
 }

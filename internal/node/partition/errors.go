@@ -51,9 +51,9 @@ func NoLeaderError(partition int) error {
 	return &detailedError{ErrNoLeader, fmt.Sprintf(format, partition)}
 }
 
-// ErrUnknownOutcome is the error of a write if leadership was lost before the write was known to be
+// ErrUnknownOutcome is the error of a write if its leader has changed or stalled before the write was known to be
 // committed. It may or may not take effect.
-var ErrUnknownOutcome = errors.New("leadership was lost, and the write may or may not have taken effect")
+var ErrUnknownOutcome = errors.New("the leader has changed or stalled, and the write may or may not have taken effect")
 
 // ErrNotHere refuses a read of a partition if this node has no readable replica of it and knows no leader.
 var ErrNotHere = errors.New("this node has no readable replica of the partition")

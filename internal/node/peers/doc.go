@@ -8,7 +8,8 @@
 //	Leaders   the last known leader of each Raft group
 //	Gossip    sends Own and the groups that this node leads to the peers, and fills States and Leaders from
 //	          their frames. In a large cluster, the leader of the meta group relays the frames (relay.go).
-//	          It also finds links that are broken between two running nodes (links.go)
+//	          It also finds links that are broken between two running nodes (links.go), and proves that
+//	          this node reaches a working leader (probe.go)
 //	Starts    refuses a peer that was set back to an old copy of its data directory. Only this state is on disk
 //
 // Outdated reports decide nothing: [States.Flags] omits those of a peer that is silent or stuck. Only Starts and

@@ -29,6 +29,8 @@ type GossipConfig struct {
 	Own     *Own
 	// LargeFrom is the number of members from which the cluster uses a relay; 0: 13.
 	LargeFrom int
+	// NoProbes makes the node assume that it reaches a leader: see probe.go.
+	NoProbes bool
 
 	// LeadersChanged is called after each change of Leaders, and PeerOverMemory for each frame with the flag
 	// OverMemory. They must not block.
@@ -41,6 +43,7 @@ type Gossip struct {
 	states *States
 	relay  relayer
 	links  links
+	prober prober
 
 	beganMs        int64       // see Begin
 	knewLeader     atomic.Bool // the replica of some partition here has had a leader since the start
@@ -56,19 +59,23 @@ func NewGossip(c GossipConfig) *Gossip {
 	n := c.Network
 	g := &Gossip{GossipConfig: c, states: n.states}
 	g.relay.Gossip = g
+	g.prober.Gossip = g
 	g.links.reports = map[ring.NodeID]linkReport{}
 	n.HandleFrame(FrameLeaders, func(from ring.NodeID, b []byte) { g.receive(from, b) })
 	n.HandleFrame(FrameReport, g.relay.receiveReport)
 	n.HandleFrame(FrameUpdate, g.relay.receiveUpdate)
 	n.HandleFrame(FrameUnreachable, g.receiveUnreachable)
 	n.HandleFrame(FrameBrokenLink, g.receiveBrokenLink)
+	n.HandleFrame(FrameProbe, g.prober.receiveProbe)
+	n.HandleFrame(FrameProof, g.prober.receiveProof)
 	n.gossip = g
 	return g
 }
 
-// Maintain does the periodic work of the relay, and reports overdue scripts. The loop calls it in each iteration.
+// Maintain runs the relay and the probes, and reports overdue scripts. The loop calls it in each iteration.
 func (g *Gossip) Maintain() {
 	g.relay.maintain()
+	g.prober.maintain()
 	g.SetFlag(ScriptOverdue, g.overdueScripts.Load() > 0)
 }
 

@@ -16,6 +16,8 @@ const (
 	FrameStarts      = 12 // see starts.go
 	FrameUnreachable = 14 // see links.go
 	FrameBrokenLink  = 15
+	FrameProbe       = 20 // see probe.go
+	FrameProof       = 21
 )
 
 // Kinds of calls.
@@ -43,6 +45,7 @@ const (
 var (
 	newerFrames = [256]clusterversion.Version{
 		FrameStarts: clusterversion.V2, FrameUnreachable: clusterversion.V2, FrameBrokenLink: clusterversion.V2,
+		FrameProbe: clusterversion.V3, FrameProof: clusterversion.V3,
 	}
 	newerCalls = [256]clusterversion.Version{CallHash: clusterversion.V2, CallSnapshotRoom: clusterversion.V3}
 )

@@ -138,6 +138,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	}
 	ready := c.Partitions.Ready()
 	s.Detached = c.Detached()
+	s.HearsMetaLeader = k.HearsMetaLeader()
 	ends, _ := k.Gossip.BrokenLinks()
 	s.BrokenLinks = len(ends)
 	s.Raft.LogMemoryBytes = k.Loop.LogBytes()
@@ -178,12 +179,4 @@ func (k *Cluster) addView(s *stats.Cluster, view *meta.State) {
 		}
 		s.Moves = append(s.Moves, move)
 	}
-}
-
-// Detached is members.Member.Detached. It returns "" while the node is not ready, or can have no peers.
-func (c *Collector) Detached() string {
-	if c.Cluster == nil || !c.Partitions.Ready() {
-		return ""
-	}
-	return c.Cluster.Detached()
 }

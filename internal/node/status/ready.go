@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -70,4 +71,28 @@ func (c *Collector) WhyNotReady() string {
 		return ""
 	}
 	return "this node is checking whether its replicas are current"
+}
+
+// Detached is members.Member.Detached, and also reports a disk that hangs. It returns "" while the node loads.
+func (c *Collector) Detached() string {
+	if !c.Partitions.Ready() || c.Log == nil {
+		return ""
+	}
+	if blocked := c.Log.BlockedFor(); blocked > nodeapi.CutOffAfter {
+		return fmt.Sprintf("this node's disk has not answered for %v", blocked.Round(time.Second))
+	}
+	if c.Cluster == nil {
+		return ""
+	}
+	return c.Cluster.Detached()
+}
+
+// ProofAge returns how long ago the node was last known to work: it has reached a working leader, and its disk
+// has answered. It returns 0 while the node loads, or if it cannot have peers.
+func (c *Collector) ProofAge() time.Duration {
+	if c.Cluster == nil || !c.Partitions.Ready() {
+		return 0
+	}
+	age, _ := c.Cluster.Gossip.ProofAge()
+	return max(age, c.Log.BlockedFor())
 }

@@ -79,7 +79,7 @@ func (c *Collector) Report() Report {
 		keys := table.Entries - table.Staging - len(p.WithDefinitions())
 		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(keys), Bytes: table.Bytes}
 	}
-	k.Loop.DoAndWait(func() {
+	k.Loop.Inspect(func() {
 		for i, p := range all {
 			k.addReplica(&r, p, sizes[i])
 		}

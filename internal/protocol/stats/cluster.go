@@ -15,8 +15,9 @@ type Cluster struct {
 	MetaTerm    uint64    `json:"meta_term" metric:"cluster_meta_term" help:"Term of the meta group."`
 	MetaContact time.Time `json:"meta_contact" metric:"cluster_meta_contact_timestamp_seconds" help:"Time of the last message from the leader of the meta group; 0: none since the start."`
 
-	Clustered bool   `json:"-"` // the node has a peer address
-	Detached  string `json:"-"` // why clients should not be sent here; "": they may
+	Clustered       bool   `json:"-"` // the node has a peer address
+	Detached        string `json:"-"` // why clients should not be sent here; "": they may
+	HearsMetaLeader bool   `json:"-"` // MetaContact is at most a few seconds ago
 
 	Members    []Member   `json:"members"`
 	Moves      []Move     `json:"moves"`

@@ -159,18 +159,33 @@ func FormingText(voters int) string {
 		"if this lasts, check that each node can reach the advertised peer address of the others", voters)
 }
 
+const unknownWords = "may or may not have taken effect"
+
+// ReportsOutage reports whether an error reply in RESP means that the cluster has not served a request: it had
+// no leader, or did not answer in time. Two of these statuses have the code ERR, so only their texts identify them.
+func ReportsOutage(reply string) bool {
+	code, text, _ := strings.Cut(reply, " ")
+	switch code {
+	case "-CLUSTERDOWN", "-TRYAGAIN":
+		return true
+	case "-ERR":
+		timedOut := strings.Contains(text, "deadline") || strings.HasPrefix(text, "Timeout limit") // of a search
+		return timedOut || strings.Contains(text, unknownWords)
+	}
+	return false
+}
+
 // UnknownText returns the message for a write with an unknown outcome. Every such message has the
 // words "may or may not have taken effect", which programs may look for. reason may be empty.
 // A reason that begins with "executed, but" knows more, and stays as it is.
 func UnknownText(reason string) string {
-	const words = "may or may not have taken effect"
 	switch {
-	case strings.Contains(reason, words), strings.HasPrefix(reason, "executed, but "):
+	case strings.Contains(reason, unknownWords), strings.HasPrefix(reason, "executed, but "):
 		return reason
 	case reason == "":
 		return UnknownOutcome.Description()
 	}
-	return "The request " + words + ": " + reason
+	return "The request " + unknownWords + ": " + reason
 }
 
 // Description returns one or two sentences for people.

@@ -42,6 +42,7 @@ const (
 	ClosedKilled     // CLIENT KILL
 	ClosedFailedSync // the file for SYNC could not be completed
 	ClosedTLSError   // the TLS handshake has failed
+	ClosedCutOff     // the server reaches no working leader
 	CloseReasons     // number of reasons
 )
 
@@ -50,6 +51,6 @@ func (r CloseReason) String() string {
 	return [CloseReasons]string{
 		"", "peer", "refused", "max_connections", "max_connections_per_address", "shutdown",
 		"protocol_error", "http", "input_limit", "output_limit", "buffer_limit", "idle_timeout",
-		"handshake_timeout", "frame_timeout", "write_timeout", "killed", "failed_sync", "tls_error",
+		"handshake_timeout", "frame_timeout", "write_timeout", "killed", "failed_sync", "tls_error", "cut_off",
 	}[r]
 }

@@ -25,14 +25,23 @@ func (c *Cluster) UnreachableLeader() string {
 	return ""
 }
 
+// ProofAge returns for how long this router has tried in vain to reach the leader of any partition.
+func (c *Cluster) ProofAge() time.Duration {
+	if since := c.unanswered.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
+
 // probeLeaders pings all leaders regularly, so that even an idle router notices a cut. It returns at Close.
 func (c *Cluster) probeLeaders(db *client.Client) {
 	var failingSince map[string]time.Time // by address
 	for timeutil.Sleep(c.ctx, c.o.Poll) {
 		started := time.Now()
+		c.unanswered.CompareAndSwap(nil, &started)
 		stillFailing := map[string]time.Time{}
 		unreachable := ""
-		for _, address := range silentLeaders(c.ctx, db) {
+		for _, address := range c.silentLeaders(db) {
 			since := cmp.Or(failingSince[address], started)
 			stillFailing[address] = since
 			if time.Since(since) >= unreachableAfter {
@@ -45,8 +54,8 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 }
 
 // silentLeaders returns the addresses of the leaders that are up, but do not answer a PING in time.
-func silentLeaders(ctx context.Context, db *client.Client) (silent []string) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+func (c *Cluster) silentLeaders(db *client.Client) (silent []string) {
+	ctx, cancel := context.WithTimeout(c.ctx, pollTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var pings sync.WaitGroup
@@ -54,6 +63,9 @@ func silentLeaders(ctx context.Context, db *client.Client) (silent []string) {
 		pings.Go(func() {
 			err := db.Ping(ctx, client.WithNode(address))
 			failed := errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrUnavailable)
+			if err == nil {
+				c.unanswered.Store(nil)
+			}
 			// The cluster may have declared the node dead while the PING was waiting.
 			if failed && liveLeaders(ctx, db)[address] {
 				mu.Lock()

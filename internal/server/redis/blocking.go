@@ -48,6 +48,7 @@ const (
 	eventUnblocked             // CLIENT UNBLOCK with ERROR
 	eventHungUp                // the client sends nothing more, so it has probably disconnected
 	eventStopped               // the server stops
+	eventCutOff                // the server is cut off from its cluster
 )
 
 var (
@@ -153,6 +154,9 @@ func (b *blocked) handleEvents() {
 		b.fail(errStopsBlocking)
 	case events&eventHungUp != 0: // as in Redis, there is no reply, and later input is not executed
 		b.s.conn.Closing = true
+		b.end(false)
+	case events&eventCutOff != 0:
+		b.s.closeAsCutOff()
 		b.end(false)
 	case events&eventLate != 0:
 		b.timeOut()

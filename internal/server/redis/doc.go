@@ -21,6 +21,8 @@
 // must see their effects (postpone.go). A handler that takes long calls async, and the connection executes
 // nothing else until it is done. It may do so inside EXEC too (transaction_reply.go).
 //
+// A server that is cut off from its cluster closes a connection instead of failing its command (cutoff.go).
+//
 // # Measuring
 //
 // SLOWLOG, COMMANDLOG and HOTKEYS get their commands from measure.go.

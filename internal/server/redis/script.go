@@ -161,8 +161,10 @@ func (s *Service) FindScript(ctx context.Context, digest []byte) (source []byte,
 	syncing, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	err = s.Local.Scripts.Sync(syncing)
-	if err != nil && s.Local.Stats().Cluster.Detached == "" {
-		return nil, false, err
+	if err != nil {
+		if cluster := s.Local.Stats().Cluster; cluster.HearsMetaLeader && cluster.Detached == "" {
+			return nil, false, err
+		}
 	}
 	source, found = s.searchScript(ctx, digest)
 	return source, found, nil

@@ -33,13 +33,13 @@ func sentinelHandlers() map[string]handler {
 		"sentinel|failover":                ofMaster(handleFailover),
 		"sentinel|get-master-addr-by-name": handleMasterAddr,
 		"sentinel|masters": func(s *frontEnd, _ call) {
-			names := s.service.sentinelNames()
+			names := s.service.masterNames()
 			s.out.Array(len(names))
 			for _, name := range names {
 				writeMaster(s, name)
 			}
 		},
-		"sentinel|master":    ofMaster(func(s *frontEnd, cmd call) { writeMaster(s, string(cmd.args[2])) }),
+		"sentinel|master":    handleMaster,
 		"sentinel|replicas":  ofMaster(handleNoReplicas),
 		"sentinel|slaves":    ofMaster(handleNoReplicas),
 		"sentinel|sentinels": ofMaster(handleSentinels),
@@ -74,6 +74,15 @@ func handleNoReplicas(s *frontEnd, _ call) { s.out.Array(0) }
 // sentinelNames returns the names under which clients find this server.
 func (s *Service) sentinelNames() []string {
 	return strings.FieldsFunc(s.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// masterNames returns the names whose master this server knows. It knows none while it is cut off, so that clients
+// ask the next sentinel.
+func (s *Service) masterNames() []string {
+	if s.isCutOff() {
+		return nil
+	}
+	return s.sentinelNames()
 }
 
 // masterAddr returns the address for clients, or "" if the client's own one is right, because this
@@ -117,8 +126,17 @@ func (s *Service) publishSwitch(from, to string) {
 	}
 }
 
+func handleMaster(s *frontEnd, cmd call) {
+	name := string(cmd.args[2])
+	if !slices.Contains(s.service.masterNames(), name) {
+		s.out.Error(errNoMaster)
+		return
+	}
+	writeMaster(s, name)
+}
+
 func handleMasterAddr(s *frontEnd, cmd call) {
-	if !slices.Contains(s.service.sentinelNames(), string(cmd.args[2])) {
+	if !slices.Contains(s.service.masterNames(), string(cmd.args[2])) {
 		s.out.NullArray()
 		return
 	}

@@ -44,6 +44,8 @@ type Options struct {
 	Live    *config.Live
 	// Removal returns an error if the node was removed from its cluster. It may be nil.
 	Removal func() error
+	// ProofAge returns how long ago this process has last reached a working leader; nil: always 0.
+	ProofAge func() time.Duration
 	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
 	// vega-router has none. Without both, there is only the user default, without a password.
 	Users       *auth.Users
@@ -199,6 +201,9 @@ func (s *Shared) Clients() []*Session {
 func (o *Options) setDefaults() {
 	if o.Clock == nil {
 		o.Clock = time.Now
+	}
+	if o.ProofAge == nil {
+		o.ProofAge = func() time.Duration { return 0 }
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Parameters == nil {

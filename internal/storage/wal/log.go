@@ -76,6 +76,8 @@ type Log struct {
 	written     atomic.Uint64 // everything up to this position has been passed to the operating system
 	durable     atomic.Uint64 // everything up to this position is durable
 	took        atomic.Int64  // see SyncTime; in ns, changed only with syncMu held
+	writeWatch  stopwatch     // runs while a batch is written
+	syncWatch   stopwatch     // runs during an fsync
 	count       counters
 	groupCommit groupCommit // guarded by syncMu
 	zeros       []byte      // used by prepare only

@@ -55,6 +55,8 @@ func (l *Log) sync(everything bool, started time.Time) error {
 // syncSegment makes one segment durable. An error is final. The operating system may have dropped the
 // pages, so the content of the disk is unknown, and a second fsync that succeeds would prove nothing.
 func (l *Log) syncSegment(s *segment) error {
+	l.syncWatch.start()
+	defer l.syncWatch.stop()
 	if l.o.Policy == EverySec {
 		defer l.guardStall()()
 	}

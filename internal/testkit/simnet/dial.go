@@ -69,7 +69,7 @@ func (c *conn) knock(to netip.AddrPort, try int) {
 		way.to = c.host.address
 	}
 	n.after(n.latency(way), func() {
-		if c.waits() && !n.loses(way, 0) {
+		if c.waits() && !n.loses(way, 0) && !n.state(way).NoDial {
 			c.arrive(way, to)
 		}
 	})

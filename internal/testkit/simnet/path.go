@@ -13,6 +13,7 @@ type Path struct {
 	Bandwidth int64         // bytes per second for all connections together; 0: no limit
 	Loss      float64       // part of the segments that are lost and sent again, 0 to 1
 	Cut       bool          // nothing arrives
+	NoDial    bool          // attempts to connect are dropped, as by a firewall
 	// MTU is the size in bytes above which packets vanish, without a message to the sender; 0: no
 	// limit. Ethernet's packets have up to 1500 bytes.
 	MTU int

@@ -1,0 +1,80 @@
+package raftgroup
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+func TestDeadline_OnlyVoterAnswersAlthoughItsSyncHangs(t *testing.T) {
+	w := &surroundings{}
+	loop, machine := drive(t, w, 1, Options{Policy: wal.Always, RequestTimeout: time.Second})
+	takeTurnsUntilItLeads(t, w, loop)
+	var write waiter
+	loop.Propose(Proposal{Group: 1, Entry: anEntry(), Waiter: &write})
+	start := w.now
+	for ; write.failed == nil && w.now < start+2000; w.now += TickMs {
+		w.turn(t, loop)
+	}
+	if took := w.now - start; !errors.Is(write.failed, ErrUnknown) || took < 1000 {
+		t.Fatalf("after %d ms, the write has the error %v; want ErrUnknown after a second", took, write.failed)
+	}
+	w.durable = w.pos
+	w.turn(t, loop)
+	if len(machine.applied) != 1 || write.done {
+		t.Errorf("applied: %v, second answer: %v; want one entry, and no second answer", machine.applied, write.done)
+	}
+}
+
+// hangingLog is a log in which one method waits until release is closed.
+type hangingLog struct {
+	Log
+	method  string
+	release chan struct{}
+}
+
+func (l hangingLog) Flush(uint64) error       { return l.waitIn("Flush") }
+func (l hangingLog) Prepare(_, _ int64) error { return l.waitIn("Prepare") }
+
+func (l hangingLog) waitIn(method string) error {
+	if method == l.method {
+		<-l.release
+	}
+	return nil
+}
+
+func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
+	for method, inLog := range map[string]bool{"Flush": true, "Prepare": false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &surroundings{quietLog: true}
+			loop, machine := drive(t, w, 1, Options{Policy: wal.EverySec})
+			takeTurnsUntilItLeads(t, w, loop)
+			release := make(chan struct{})
+			loop.log = hangingLog{w, method, release}
+			var first, later, read waiter
+			loop.Propose(Proposal{Group: 1, Entry: anEntry(), Waiter: &first})
+			go func() {
+				defer close(release)
+				time.Sleep(StallTimeout + time.Second)
+				loop.Propose(Proposal{Group: 1, Entry: anEntry(), Waiter: &later})
+				loop.Read(Read{Group: 1, Waiter: &read})
+				loop.Inspect(func() {})
+			}()
+			w.turn(t, loop)
+			w.turn(t, loop)
+
+			for name, request := range map[string]waiter{"first write": first, "later write": later, "read": read} {
+				if request.failed == nil || request.done {
+					t.Errorf("%s hangs: the %s has the outcome %+v, want only a failure", method, name, request)
+				}
+			}
+			if errors.Is(first.failed, ErrUnknown) != inLog || (len(machine.applied) == 1) != inLog {
+				t.Errorf("%s hangs: the first write fails with %q, and %v is applied; want unknown and applied: %v",
+					method, first.failed, machine.applied, inLog)
+			}
+		})
+	}
+}

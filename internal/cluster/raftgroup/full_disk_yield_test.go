@@ -1,0 +1,21 @@
+package raftgroup
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+func TestFullDisk_LargeWriteMakesANodeFullOnlyIfAnotherCanTakeIt(t *testing.T) {
+	for refusal, wantFull := range map[error]bool{wal.ErrBusy: true, wal.ErrNoSpace: false} {
+		w := &surroundings{limited: true, free: 256 << 10, refuse: refusal}
+		loop, _ := drive(t, w, 1, Options{Policy: wal.Always, SegmentBytes: 1 << 20})
+		takeTurnsUntilItLeads(t, w, loop)
+		loop.Propose(Proposal{Group: 1, Entry: make([]byte, 512<<10)})
+		w.turn(t, loop)
+		w.turn(t, loop)
+		if loop.full != wantFull {
+			t.Errorf("after the refusal %q, full is %v, want %v", refusal, loop.full, wantFull)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+)
+
+// lastingFault is a fault of one machine that lasts until end is called.
+type lastingFault struct {
+	name   string
+	inject func(w *World, m *machine) (end func())
+}
+
+// lastingFaults are the faults during which the majority must serve, and a ready node must answer.
+var lastingFaults = []lastingFault{
+	{"hung disk", func(_ *World, m *machine) func() { return m.disk.hang(true) }},
+	{"hung fsync", func(_ *World, m *machine) func() { return m.disk.hang(false) }},
+	{"full disk", func(_ *World, m *machine) func() {
+		m.disk.fill(true)
+		return m.disk.heal
+	}},
+	{"cut", changeLinks(cutPath, cutPath)},
+	{"cut of outgoing packets", changeLinks(cutPath, normal)},
+	{"cut of incoming packets", changeLinks(normal, cutPath)},
+	{"cut of outgoing connections", changeLinks(firewall, normal)},
+	{"cut of incoming connections", changeLinks(normal, firewall)},
+	{"pause", func(_ *World, m *machine) func() {
+		m.stopGoroutines()
+		return m.resume
+	}},
+	{"death", func(_ *World, m *machine) func() {
+		m.kill()
+		return m.start
+	}},
+}
+
+// firewall is a network on which only the other side can open connections.
+var firewall = simnet.Path{Latency: normal.Latency, NoDial: true}
+
+// changeLinks returns a fault of the network between a machine and all others. Clients still reach the machine.
+func changeLinks(outgoing, incoming simnet.Path) func(*World, *machine) func() {
+	return func(w *World, m *machine) func() {
+		set := func(outgoing, incoming simnet.Path) {
+			for _, other := range w.others(m) {
+				w.net.SetPath(m.address, other.address, outgoing)
+				w.net.SetPath(other.address, m.address, incoming)
+				if outgoing.NoDial || incoming.NoDial {
+					w.net.Reset(m.address, other.address)
+				}
+			}
+		}
+		set(outgoing, incoming)
+		return func() { set(normal, normal) }
+	}
+}
+
+const (
+	// lastingTime is the duration of a lasting fault, and failoverTime its start, in which requests may fail.
+	lastingTime  = 14 * time.Second
+	failoverTime = 6 * time.Second
+	// answerTime is proxy-timeout, and the time for which a read may first wait for a local replica.
+	answerTime = 7500 * time.Millisecond
+)
+
+// lasting injects a lasting fault into a leader or another node, and checks each node during the fault.
+func (d drill) lasting() error {
+	for slices.ContainsFunc(d.present(), func(m *machine) bool { return !m.passesReadiness() }) {
+		if !sleepAbout(d.ctx, d.faultRand, 50) {
+			return errors.New("a node of a healthy cluster is not ready")
+		}
+	}
+	fault := pick(d.faultRand, lastingFaults)
+	sick := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
+	ctx, cancel := context.WithTimeout(d.ctx, time.Second+lastingTime)
+	defer cancel()
+	var clients sync.WaitGroup
+	for _, m := range d.present() {
+		clients.Go(func() {
+			if err := d.checkService(ctx, m, m == sick); err != nil {
+				d.fail("during a lasting %s of node %d: node %d %v", fault.name, sick.number, m.number, err)
+			}
+		})
+	}
+	time.Sleep(upTo(d.faultRand, time.Second))
+	d.announce("lasting "+fault.name, sick)
+	end := fault.inject(d.World, sick)
+	clients.Wait()
+	end()
+	return nil
+}
+
+// checkService sends commands to one machine until ctx ends. It returns the first broken rule.
+func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error {
+	u := &user{worker: &worker{w: d.World, network: d.operator.network}}
+	u.rng = d.cfg.random(fmt.Sprint("client of node ", m.number))
+	u.speakRedis(clientPort).redis.only = m
+	defer u.redis.close()
+	for settled := time.Now().Add(time.Second + failoverTime); sleepAbout(ctx, u.rng, 200); {
+		mustSucceed := time.Now().After(settled)
+		wasReady := m.passesReadiness()
+		command := d.anyCommand(u)
+		deadline := time.Now().Add(answerTime)
+		request, cancel := context.WithDeadline(context.Background(), deadline)
+		err := errorOf(u.redis.do(request, command...))
+		cancel()
+		switch ready := wasReady && m.passesReadiness(); {
+		case !ready && !isSick:
+			return errors.New("belongs to the majority, but is not ready")
+		case ready && mustSucceed && err != nil:
+			return fmt.Errorf("is ready, but fails %s: %w", command[0], err)
+		case !time.Now().Before(deadline) && m.ready() && !m.running.paused:
+			return fmt.Errorf("neither answers %s nor closes the connection", command[0])
+		}
+	}
+	return nil
+}
+
+// anyCommand draws a read, a write, a script, or a write that may cross partitions.
+func (d drill) anyCommand(u *user) []string {
+	key := func() string { return keyIn(new(pick(u.rng, d.placed.Partitions))) }
+	return pick(u.rng, [][]string{
+		{"get", key()},
+		{"set", key(), strings.Repeat("x", 4<<10)}, // it soon uses up the log's space on a full disk
+		{"eval", "return redis.call('set', KEYS[1], '')", "1", key()},
+		{"mset", key(), "", key(), ""},
+	})
+}

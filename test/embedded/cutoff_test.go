@@ -1,0 +1,261 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/testnet"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// leaderOfB returns the node that leads the first partition, which has the key b.
+func (m *machines) leaderOfB() int {
+	v := status.New(m.status(0))
+	name := v.Name(v.Status.Partitions[0].Leader)
+	return int(name[len("db")] - '1')
+}
+
+// setLinksOf changes the network between a host and all other nodes, and ends their connections.
+func (m *machines) setLinksOf(host string, outgoing, incoming simnet.Path) {
+	for i := range m.nodes {
+		if other := hostOf(i); other != host {
+			m.network.SetPath(host, other, outgoing)
+			m.network.SetPath(other, host, incoming)
+			m.network.Reset(host, other)
+		}
+	}
+}
+
+// hangingDisk returns a file system on which no sync of the log ends while hangs is set.
+func hangingDisk(hangs *atomic.Bool) vfs.FS {
+	return vfs.Inject(vfs.OS(), func(op vfs.Op) error {
+		for op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") && hangs.Load() {
+			time.Sleep(100 * time.Millisecond)
+		}
+		return nil
+	})
+}
+
+// withoutProbes makes a node behave as if it always reached the leader of some other group.
+func withoutProbes(t *testing.T) func(*vegadb.Config) {
+	return func(c *vegadb.Config) {
+		c.Machine = &node.Machine{Network: testnet.Of(t), Adjust: func(o *node.Options) { o.Cluster.NoProbes = true }}
+	}
+}
+
+func wantUnready(t *testing.T, state stats.State, reason string) {
+	t.Helper()
+	if state.Ready || !strings.Contains(state.Reason+state.What, reason) {
+		t.Errorf("the state is %+v, want it to be unready with the reason %q", state, reason)
+	}
+}
+
+func wantReadyFor(t *testing.T, d time.Duration, states ...func() stats.State) {
+	t.Helper()
+	for start := time.Now(); time.Since(start) < d; time.Sleep(100 * time.Millisecond) {
+		for i, get := range states {
+			if state := get(); !state.Ready {
+				t.Fatalf("after %v, server %d has the state %+v, want it to be ready", time.Since(start), i, state)
+			}
+		}
+	}
+}
+
+// wantClientsToMoveOn checks that a server closes each kind of connection after cut, without an error reply.
+func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
+	t.Helper()
+	clients := map[string]*resptest.Client{
+		"a subscriber": resptest.Dial(t, address, "SUBSCRIBE __keyevent@0__:expired"),
+		"EXEC":         resptest.Dial(t, address, "WATCH b", "MULTI", "SET b 2"),
+	}
+	if address != routerAddr {
+		clients["a blocked client"] = resptest.Dial(t, address)
+		clients["a blocked client"].Send("BLPOP {b}jobs 0")
+	}
+	time.Sleep(time.Second)
+	cut()
+	start := time.Now()
+	clients["EXEC"].Send("EXEC")
+	for _, command := range []string{
+		"GET a", "GET b", "SET a 2", "SET b 2", "MSET a 2 b 2", "MGET a b", "BRPOP jobs 1", "DBSIZE", "SCAN 0",
+		`EVAL "return redis.call('incr', KEYS[1])" 1 b`, `SCRIPT LOAD "return 1"`,
+	} {
+		c := resptest.Dial(t, address)
+		c.SendAll("PING", command, "NO-SUCH-COMMAND", "PING")
+		c.WantNext("+PONG")
+		clients[command] = c
+	}
+	for name, c := range clients {
+		if reply := c.Receive(); !resptest.Lost(reply) {
+			t.Errorf("%s gets %q, want the end of the connection", name, reply)
+		}
+	}
+	if took := time.Since(start); took > 12*time.Second {
+		t.Errorf("the last connection was closed after %v, want at most 12s", took)
+	}
+
+	c := resptest.Dial(t, address)
+	c.Want(resptest.NilArray, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
+	c.Want([]any{}, "SENTINEL MASTERS")
+	c.Want("-ERR No such master...", "SENTINEL MASTER mymaster")
+	start = time.Now()
+	if reply := c.Do("PUBLISH news lost"); !resptest.Lost(reply) || time.Since(start).Round(time.Second) != requestTimeout {
+		t.Errorf("PUBLISH = %q after %v, want a disconnect after the timeout", reply, time.Since(start))
+	}
+}
+
+func TestCutOff_NodeIsUnreadyAndMakesItsClientsMoveOn(t *testing.T) {
+	firewall := simnet.Path{Latency: workingLink.Latency, NoDial: true}
+	for name, c := range map[string]struct {
+		outgoing, incoming simnet.Path
+		version            clusterversion.Version
+	}{
+		"all packets":          {simnet.Path{Cut: true}, simnet.Path{Cut: true}, clusterversion.Newest},
+		"outgoing connections": {firewall, workingLink, clusterversion.Newest},
+		"cluster version 2":    {firewall, workingLink, clusterversion.V2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.adjust = func(_ int, config *vegadb.Config) {
+					config.Machine.Adjust = func(o *node.Options) { o.Cluster.NewestVersion = c.version }
+				}
+				m.form()
+				sick := m.leaderOfB()
+				idle := resptest.Dial(t, addrOf(sick), "SET b 1", "VEGA CONSISTENCY local")
+				wantClientsToMoveOn(t, addrOf(sick), func() { m.setLinksOf(hostOf(sick), c.outgoing, c.incoming) })
+				wantReadyFor(t, 6*time.Second, m.nodes[(sick+1)%3].State, m.nodes[(sick+2)%3].State)
+				wantUnready(t, m.nodes[sick].State(), "cut off")
+				resptest.Dial(t, addrOf(sick), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")
+				idle.Want("1", "GET b")
+				idle.Want("-WRONGTYPE...", "LLEN b")
+				idle.Want(resptest.Contains("cut off"), "INFO")
+				idle.Want("-CLUSTERDOWN...", "ACL SETUSER someone")
+
+				m.setLinksOf(hostOf(sick), workingLink, workingLink)
+				m.awaitReady(sick)
+				idle.Want("+OK", "SET b 3")
+			})
+		})
+	}
+}
+
+func TestCutOff_RouterMakesItsClientsMoveOn(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		router := m.startRouter()
+		cut := simnet.Path{Cut: true}
+		wantClientsToMoveOn(t, routerAddr, func() { m.setLinksOf(routerHost, cut, cut) })
+		wantUnready(t, router.State(), "")
+		m.setLinksOf(routerHost, workingLink, workingLink)
+		suite.Eventually(t, "the router is ready again", func() bool { return router.State().Ready })
+
+		m.kill(0)
+		m.kill(1)
+		time.Sleep(15 * time.Second)
+		wantUnready(t, router.State(), "") // the reason depends on which leaders it remembers
+	})
+}
+
+func TestReady_SilentMachineMakesNoOtherServerUnready(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		router := m.startRouter()
+		for round := range 6 {
+			sick := round % 3
+			others := []string{hostOf((sick + 1) % 3), hostOf((sick + 2) % 3)}
+			if round < 3 { // later, the router still gets the sick node's view of the cluster
+				others = append(others, routerHost)
+			}
+			for _, host := range others {
+				m.setLink(hostOf(sick), host, simnet.Path{Cut: true})
+			}
+			wantReadyFor(t, 12*time.Second, m.nodes[(sick+1)%3].State, m.nodes[(sick+2)%3].State, router.State)
+			resptest.Dial(t, routerAddr, "MSET a 1 b 1")
+			for _, host := range others {
+				m.setLink(hostOf(sick), host, workingLink)
+			}
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
+func TestReady_OneWorkingPartitionIsEnoughWithoutTheMetaGroup(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) { c.Replicas = 1 }
+		m.form()
+		survivor := m.leaderOfB()
+		m.kill((survivor + 1) % 3)
+		m.kill((survivor + 2) % 3)
+		wantReadyFor(t, 15*time.Second, m.nodes[survivor].State)
+		c := resptest.Dial(t, addrOf(survivor))
+		c.Want("-CLUSTERDOWN...", "SET a 1")
+		c.Want("+OK", "SET b 1")
+		c.Want("-NOSCRIPT...", "EVALSHA", strings.Repeat("0", 40), 1, "b")
+	})
+}
+
+func TestHungDisk_LeaderAnswersInTimeAndBecomesUnready(t *testing.T) {
+	for _, policy := range []string{"always", "everysec"} {
+		t.Run(policy, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				var hangs [3]atomic.Bool
+				m.adjust = func(i int, c *vegadb.Config) {
+					c.Fsync = policy
+					c.Machine.FS = hangingDisk(&hangs[i])
+				}
+				m.form()
+				sick := m.leaderOfB()
+				hangs[sick].Store(true)
+				defer hangs[sick].Store(false)
+				c := resptest.Dial(t, addrOf(sick))
+				for i := range 10 {
+					c.Want(i+1, "INCR b") // the one that meets the hang is repeated at the new leader
+					time.Sleep(time.Second)
+				}
+				c.Want("10", "GET b")
+				wantUnready(t, m.nodes[sick].State(), "disk has not answered")
+				if line := m.health(sick); !strings.HasPrefix(line, "degraded") {
+					t.Errorf("the status at the sick node is %q, want degraded", line)
+				}
+				hangs[sick].Store(false)
+				m.awaitReady(sick)
+			})
+		})
+	}
+}
+
+func TestHungDisk_StandaloneNodeIsUnready(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		var hangs atomic.Bool
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.PeerAddr = "none"
+			c.Join = ""
+			c.Fsync = "everysec"
+			c.Machine.FS = hangingDisk(&hangs)
+		}
+		if err := m.launch(0); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(0)
+		hangs.Store(true)
+		defer hangs.Store(false)
+		resptest.Dial(t, addrOf(0), "SET a 1")
+		wantReadyFor(t, 4*time.Second, m.nodes[0].State)
+		time.Sleep(3 * time.Second)
+		wantUnready(t, m.nodes[0].State(), "disk has not answered")
+		hangs.Store(false)
+		m.awaitReady(0)
+	})
+}
