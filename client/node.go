@@ -310,6 +310,13 @@ func (l *link) dial() (*conn, error) {
 		}
 	}
 	hello, rest, err := l.handshake(nc)
+	if afterHello := l.node.client.afterHello; err == nil && afterHello != nil {
+		early := earlyConn{conn: nc, maxFrame: hello.Limits.MaxFrame, unread: rest}
+		if failure := afterHello(early.ask); failure != nil {
+			err = l.dialError(wire.Unavailable, failure)
+		}
+		rest = early.unread
+	}
 	if err == nil && !stop() {
 		err = l.dialError(wire.Unavailable, context.Cause(ctx))
 	}

@@ -28,6 +28,8 @@ type Client struct {
 	prefix string          // of the stored keys of Options.Database
 	idle   chan *redisConn // connections that Do may use again
 
+	afterHello rawclient.Handshake // nil: none
+
 	seeds                 []*node                // one per Options.Addresses
 	preferred             atomic.Int32           // index of the seed that gets all calls while there are no routes
 	routes                atomic.Pointer[routes] // nil: a single server, or not known yet
@@ -107,6 +109,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	c := &Client{opts: opts, byAddress: map[string]*node{}, changed: make(chan struct{}), stale: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.rawHandle = rawclient.NewHandle(rawClient{c})
+	c.afterHello = rawclient.HandshakeOf(ctx)
 	c.prefix = string(database.Prefix(opts.Database))
 	c.idle = make(chan *redisConn, maxIdleRedisConns)
 	c.calls.New = func() any {

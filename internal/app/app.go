@@ -140,7 +140,9 @@ func (n *Node) open() error {
 	n.archived = archivedNode{n.node, n.node.Catalog().Versions, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
 	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
+	var confirmNodes func(context.Context, uint64) []string
 	if n.node.Clustered() {
+		confirmNodes = n.node.Network().Trust.Confirm
 		n.proxy = n.newProxy(n.node.PartitionSet().ClusterVersion())
 	}
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
@@ -151,6 +153,7 @@ func (n *Node) open() error {
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Live:            n.live,
 		UserManager:     n.users,
+		ConfirmNodes:    confirmNodes,
 		Removal:         n.removal,
 		ProofAge:        n.node.Status().ProofAge,
 		Shutdown:        n.cfg.OnShutdown,
@@ -302,7 +305,13 @@ func (n *Node) Progress() (what string, done, total int64) {
 
 // Reload reads the users file and the certificates again.
 func (n *Node) Reload() error {
-	return errors.Join(n.ports.Reload(), n.users.Reload(context.Background()))
+	ctx := context.Background()
+	_, before := n.users.Document()
+	err := errors.Join(n.ports.Reload(), n.users.Reload(ctx))
+	if _, now := n.users.Document(); now != before && n.users.Known() {
+		n.server.ConfirmUsers(ctx) // it logs the result
+	}
+	return err
 }
 
 // Settings returns the current settings. The caller must not change them.

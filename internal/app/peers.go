@@ -35,7 +35,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		RequestTimeout: c.ProxyTimeout,
 
 		FirstUsers:   n.users.FirstUsers(),
-		UsersChanged: n.users.Changed,
+		Users:        n.users,
 		UsersProblem: n.users.Problem,
 	}
 	if !c.HasPeers() {

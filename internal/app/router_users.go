@@ -1,10 +1,12 @@
 package app
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -13,13 +15,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// usersFollower gives a router the users of its cluster. A node answers only after a majority has confirmed
-// them, so each answer is at least as new as the one before. One goroutine uses it at a time.
+// introduce is the rawclient.Handshake of a router. It gets the newest users of a node before the connection carries
+// a client's request: see session.Shared.IntroduceRouter.
+func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
+	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision}
+	body, _ := json.Marshal(poll) // no field can fail
+	reply, err := ask(&wire.Request{Op: wire.OpRouter, ID: 1, Body: body})
+	switch status := wire.StatusOf(err); {
+	case status == wire.PermissionDenied:
+		return fmt.Errorf("cluster-user must be an administrator: %w", err)
+	case status == wire.Unsupported, err == nil && !bytes.HasPrefix(reply, []byte("{")):
+		return nil // a node of 0.2.0 or earlier
+	case err != nil:
+		return err
+	}
+	var call wire.RouterCall
+	if err := json.Unmarshal(reply, &call); err != nil {
+		return err
+	}
+	return r.users.Learn(call.Users)
+}
+
+// usersFollower asks for the users that a majority has confirmed. The router needs them to start, from nodes of
+// 0.2.0, and if the revisions start again, as after the restart of a node in memory. Other changes come sooner,
+// with the router's polls. One goroutine uses it at a time.
 type usersFollower struct {
 	*Router
 
-	document string // the users in use; "": none
-	failure  string // the last error that was logged; "": the last request has succeeded
+	failure string // the last error that was logged; "": the last request has succeeded
 }
 
 const (
@@ -59,7 +82,6 @@ func (f *usersFollower) update(ctx context.Context) {
 	failure := "the cluster does not confirm its users"
 	if errors.Is(err, client.ErrUnauthenticated) || wire.StatusOf(err) == wire.PermissionDenied {
 		f.users.Forget()
-		f.document = ""
 		level = slog.LevelError
 		failure = "this router serves no client: cluster-user must be an administrator"
 	}
@@ -72,14 +94,22 @@ func (f *usersFollower) update(ctx context.Context) {
 func (f *usersFollower) fetch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
 	defer cancel()
-	body, err := f.proxy.Admin(ctx, wire.AdminRequest{Op: wire.AdminUsers, Seen: wire.UsersMark(f.document)})
+	known := f.users.Newest()
+	body, err := f.proxy.Admin(ctx, wire.AdminRequest{Op: wire.AdminUsers, Seen: wire.UsersMark(known.Document)})
 	if err != nil {
 		return err
 	}
 	var reply wire.AdminUsersReply
-	if err := json.Unmarshal(body, &reply); err != nil || reply.Document == "" {
+	if err := json.Unmarshal(body, &reply); err != nil {
 		return err
 	}
-	f.document = reply.Document
-	return f.users.Install(reply.Document, reply.Revision)
+	document := cmp.Or(reply.Document, known.Document)
+	numberReused := reply.Revision == known.Revision && document != known.Document
+	if reply.Revision < known.Revision || numberReused {
+		return f.users.Install(document, reply.Revision)
+	}
+	if err := f.users.Learn(wire.UsersUpdate{Revision: reply.Revision, Document: document}); err != nil {
+		return err
+	}
+	return f.users.Follow()
 }

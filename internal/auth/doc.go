@@ -25,6 +25,13 @@
 // The [Manager] of a node fills it after a majority has confirmed that the node's replica is current. A
 // router asks a node. Two kinds of clients need no stored user: see [User.Guest] and [OperatorName].
 //
+// # Revocation
+//
+// A server checks the rights of its own clients, and the other servers trust it. So they must not work with a server
+// that has old users. Each connection between two servers starts with the newest users ([Users.Newest],
+// [Users.Learn]), and is closed if the other side still has a revision that has expired ([Users.Expired]). A server
+// that has learned of a change late ends the connections that it may have served wrongly ([Users.Revoked]).
+//
 // # Invariants
 //
 //   - Only hashes of passwords are stored or returned. Errors do not quote text of a file that could be a
@@ -47,5 +54,5 @@
 // client can reconnect within a microsecond. So are wrong logins, for the address that has sent them. The
 // caches hold only a MAC of name and password. Its key exists only in this process.
 //
-// There are no password policies, and no logins by certificates. See docs/decisions/0065, 0079 and 0108.
+// There are no password policies, and no logins by certificates. See docs/decisions/0065, 0079, 0108 and 0122.
 package auth

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Store is a node with a disk, which has a replica of the cluster's users. It passes each revision that
@@ -64,7 +65,7 @@ type Manager struct {
 	changedUsers changedUsers
 
 	latestMu sync.Mutex
-	document string // guarded by latestMu; the newest users that this node has seen
+	document string // guarded by latestMu; the newest users in this node's log
 	revision uint64 // guarded by latestMu
 	serving  bool   // guarded by latestMu; Users get each new revision
 }
@@ -183,14 +184,14 @@ func (m *Manager) acceptLogins() {
 	m.latestMu.Lock()
 	defer m.latestMu.Unlock()
 	m.serving = true
-	m.install(m.document, m.revision)
+	m.logUnusable(m.Follow())
 	close(m.accepting)
 	if _, open := m.Summary(); open && m.started.HasPasswords() {
 		m.logger.Warn("the user default needs no password: the line 'user default off' in the users file changes that")
 	}
 }
 
-// Changed takes a revision of the cluster's users. It ignores one that is not newer than the last.
+// Changed takes a revision of the users from the log. It ignores one that is not newer than the last.
 func (m *Manager) Changed(document string, revision uint64) {
 	m.latestMu.Lock()
 	defer m.latestMu.Unlock()
@@ -200,12 +201,30 @@ func (m *Manager) Changed(document string, revision uint64) {
 	m.noteChanges(document, revision)
 	m.document = document
 	m.revision = revision
-	if m.serving {
-		m.install(document, revision)
-	} else if !m.Known() && document != m.FirstUsers() {
+	m.learn(wire.UsersUpdate{Revision: revision, Document: document})
+	timeutil.Signal(m.wake)
+}
+
+// Receive takes the users of another node. They apply to logins and requests. Changes of the users, and the
+// record of the users file, depend only on this node's log.
+func (m *Manager) Receive(update wire.UsersUpdate) {
+	m.latestMu.Lock()
+	defer m.latestMu.Unlock()
+	m.learn(update)
+}
+
+// learn passes an update to Users. The caller holds latestMu.
+func (m *Manager) learn(update wire.UsersUpdate) {
+	m.logUnusable(m.Learn(update))
+	if !m.serving && !m.Known() && update.Document != "" && update.Document != m.FirstUsers() {
 		m.Forget() // the cluster has users now, so there are no guests any more
 	}
-	timeutil.Signal(m.wake)
+}
+
+// Lags reports whether this node has users from another node that its own log has not reached.
+func (m *Manager) Lags() bool {
+	_, applied := m.Document()
+	return m.Newest().Revision > applied
 }
 
 // noteChanges adds the users that a new revision changes to changedUsers. The caller holds latestMu.
@@ -219,8 +238,8 @@ func (m *Manager) noteChanges(document string, revision uint64) {
 	}
 }
 
-func (m *Manager) install(document string, revision uint64) {
-	if err := m.Install(document, revision); err != nil {
+func (m *Manager) logUnusable(err error) {
+	if err != nil {
 		m.logger.Error("this node accepts no login", "err", err)
 	}
 }
@@ -260,7 +279,7 @@ func (m *Manager) Sync(ctx context.Context) error {
 	return m.store.SyncUsers(ctx)
 }
 
-// Document returns the newest users that this node has seen, as the arguments for Users.Install.
+// Document returns the newest users in this node's log, as the arguments for Users.Install.
 func (m *Manager) Document() (document string, revision uint64) {
 	m.latestMu.Lock()
 	defer m.latestMu.Unlock()

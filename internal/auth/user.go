@@ -36,6 +36,10 @@ type User struct {
 	generation uint64
 	// created is the generation since which the user has existed without an interruption.
 	created uint64
+	// revision is that of the table.
+	revision uint64
+	// rightsChange has the last revision with other rights, and when this server stopped using it; zero: none.
+	rightsChange replacement
 }
 
 // credentials decide who can log in as a user.
@@ -57,6 +61,13 @@ func (u *User) HasSameLogin(other *User) bool { return u.sameLogin(other.credent
 func (c credentials) sharesLogin(earlier credentials) bool {
 	isEarlier := func(p stored) bool { return slices.ContainsFunc(earlier.passwords, p.equal) }
 	return c.sameLogin(earlier) || (c.enabled && slices.ContainsFunc(c.passwords, isEarlier))
+}
+
+// acceptsAll reports whether every login that worked earlier still works.
+func (c credentials) acceptsAll(earlier credentials) bool {
+	withdrawn := func(p stored) bool { return !slices.ContainsFunc(c.passwords, p.equal) }
+	keepsPasswords := !earlier.noPassword && !slices.ContainsFunc(earlier.passwords, withdrawn)
+	return c.enabled && (c.noPassword || keepsPasswords)
 }
 
 // everybody is never changed.

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 )
@@ -25,7 +26,9 @@ type Users struct {
 	slots  chan struct{} // limits the number of simultaneous password checks
 	macKey [32]byte      // random key of this process
 
-	replacing        sync.Mutex // held while table is replaced
+	learning         sync.Mutex // held while revisions or table is replaced
+	following        bool       // guarded by learning; table follows the newest revision
+	revisions        atomic.Pointer[revisions]
 	table            atomic.Pointer[table]
 	operatorPassword atomic.Pointer[string] // nil: the operator cannot log in
 
@@ -44,7 +47,7 @@ type table struct {
 	attempts   map[attemptKey]*attempt     // guarded by mu
 }
 
-// NewUsers returns Users that accept no login until Install is called. If protected is set, the user
+// NewUsers returns Users that accept no login until Follow is called. If protected is set, the user
 // default never works without a password from another machine. A server needs that if it listens on a
 // public address because its settings promise passwords: the cluster may have none after all.
 func NewUsers(commands *command.Table, protected bool) *Users {
@@ -56,29 +59,57 @@ func NewUsers(commands *command.Table, protected bool) *Users {
 	}
 	rand.Read(s.macKey[:]) // never fails: see its documentation
 	s.table.Store(&table{attempts: map[attemptKey]*attempt{}})
+	s.revisions.Store(&revisions{updated: make(chan struct{})})
 	return s
 }
 
-// OnChange registers a function that is called after each change of the users. It must not block.
+// OnChange registers a function that is called whenever a result of Revoked may have changed. It must not block.
 func (s *Users) OnChange(f func()) { s.changed.Store(&f) }
 
 // Known reports whether the server has the users of its cluster. Until then, logins get ErrLoading.
 func (s *Users) Known() bool { return s.table.Load().revision != 0 }
 
-// Install replaces all users by those that the cluster has stored in a revision, which counts from 1.
-// After an error the server has no users, because the earlier ones are out of date.
+// Install replaces all users by those that the cluster has stored in a revision, which counts from 1, even
+// if the server knows a higher one. It includes Follow. After an error the server has no users, because the earlier
+// ones are out of date.
 func (s *Users) Install(document string, revision uint64) error {
-	users, err := s.parseStored(document)
-	if err != nil {
-		s.Forget()
-		return err
-	}
-	s.replace(users, revision)
-	return nil
+	s.learning.Lock()
+	defer s.learning.Unlock()
+	defer close(s.publish(revisions{newest: revision, document: document}))
+	s.following = true
+	return s.applyNewest()
 }
 
-// Forget removes all users, and so ends their connections.
-func (s *Users) Forget() { s.replace(nil, 0) }
+// Follow applies the newest users, and all that Learn gets later. Call it when a majority has confirmed them.
+func (s *Users) Follow() error {
+	s.learning.Lock()
+	defer s.learning.Unlock()
+	if s.following {
+		return nil
+	}
+	s.following = true
+	return s.applyNewest()
+}
+
+// Forget removes all users until the next Follow, and so ends their connections.
+func (s *Users) Forget() {
+	s.learning.Lock()
+	defer s.learning.Unlock()
+	s.following = false
+	s.replace(nil, 0)
+}
+
+// applyNewest makes the table of the newest revision. The caller holds learning.
+func (s *Users) applyNewest() error {
+	r := s.revisions.Load()
+	users, err := s.parseStored(r.document)
+	if err != nil {
+		s.replace(nil, 0)
+		return err
+	}
+	s.replace(users, r.newest)
+	return nil
+}
 
 // parseStored reads a result of userSet.String.
 func (s *Users) parseStored(document string) (userSet, error) {
@@ -89,10 +120,8 @@ func (s *Users) parseStored(document string) (userSet, error) {
 	return users, nil
 }
 
-// replace publishes a new table. It takes ownership of users.
+// replace publishes a new table. It takes ownership of users. The caller holds learning.
 func (s *Users) replace(users userSet, revision uint64) {
-	s.replacing.Lock()
-	defer s.replacing.Unlock()
 	old := s.table.Load()
 	t := &table{
 		generation: old.generation + 1,
@@ -113,20 +142,31 @@ func (s *Users) replace(users userSet, revision uint64) {
 		t.cost = max(t.cost, u.passwords.cost())
 		u.generation = t.generation
 		u.created = t.generation
+		u.revision = revision
 		if was := old.users[name]; was != nil && (missedNone || u.sharesLogin(was.credentials)) {
 			u.created = was.created
+			u.rightsChange = was.rightsChange
+			if u.rights != was.rights {
+				u.rightsChange = replacement{old.revision, time.Now()}
+			}
 		}
 	}
 	s.table.Store(t)
+	s.notify()
+}
+
+func (s *Users) notify() {
 	if changed := s.changed.Load(); changed != nil {
 		(*changed)()
 	}
 }
 
-// admitGuests lets clients connect as guests until Install or Forget: see User.Guest.
+// admitGuests lets clients connect as guests until Follow or Forget: see User.Guest.
 func (s *Users) admitGuests() {
 	guest := dialect{commands: s.commands}.newDefault("-@admin")
 	guest.Guest = true
+	s.learning.Lock()
+	defer s.learning.Unlock()
 	s.replace(userSet{DefaultName: guest}, 0)
 }
 

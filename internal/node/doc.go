@@ -50,7 +50,8 @@
 //	with a disk       the scheduler of snapshots, the writer of sideloaded values, and the recorder of the
 //	                  change log if there is one
 //	with a cluster    the Raft loop, one that keeps this node's membership (package members), the controller,
-//	                  the coordinator of transactions, the verifier, and the two meters of package traffic
+//	                  the coordinator of transactions, the verifier, the two meters of package traffic, and two
+//	                  that keep the users current (peers.Trust, catalog.Users)
 //
 // The log and the transport have their own goroutines, and some parts start short-lived ones. The package
 // comment of each part lists them.

@@ -134,8 +134,8 @@ type ClusterOptions struct {
 
 	// FirstUsers are the users of a cluster that this node creates: see catalog.Users.
 	FirstUsers string
-	// UsersChanged gets each revision of the users, perhaps more than once. It must not block, and may be nil.
-	UsersChanged func(document string, revision uint64)
+	// Users gets each revision of the users, from the log and from peers. If it is nil, it must be so on all nodes.
+	Users peers.Users
 	// UsersProblem returns wire.NodeStatus.UsersProblem. It may be nil.
 	UsersProblem func() string
 }

@@ -76,6 +76,8 @@
 //  9. The majority serves. The other nodes stay ready, and after 7 seconds none of their commands fails.
 //  10. A ready node answers: the same holds for the sick node whenever it is ready. Ready or not, a running
 //     node answers each command in time, or closes its connection.
+//  11. Five seconds after a change of the users, no withdrawn right or password reads or writes through the
+//     sick node, not even when its fault ends (revocation.go).
 //
 // # Not in the model
 //
@@ -83,7 +85,7 @@
 //   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
 //   - With fsync everysec and never: damage, and what feeds, archives and standbys do after acknowledged writes are lost.
 //   - Monotonic clocks that jump, or differ by more than leases allow.
-//   - Data races, the server's epoll loop, TLS, rights and overload. Other tests have them.
+//   - Data races, the server's epoll loop, TLS, the details of rights, and overload. Other tests have them.
 //
 // # Workloads
 //

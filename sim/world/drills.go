@@ -38,6 +38,7 @@ var drills = []struct {
 	// These come last, because the leaders can take half a minute to move back.
 	{featureBridge, drill.bridge},
 	{featureLasting, drill.lasting},
+	{featureRevocation, drill.revocation},
 }
 
 // runDrills runs the drills of this run. The cluster must be healthy after each.

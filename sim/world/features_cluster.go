@@ -39,6 +39,8 @@ const (
 	featureBridge       = "bridge"
 
 	featureLasting = "lasting" // one node has a lasting fault: see lasting.go
+
+	featureRevocation = "revocation" // a user loses rights during such a fault: see revocation.go
 )
 
 // clusterFeatures are settings of the nodes, and things that an operator does.
@@ -70,4 +72,5 @@ var clusterFeatures = []feature{
 	{featureEmptyVolumes, 30, "single"},
 	{featureLongOutage, 30, "single"},
 	{featureBridge, 30, "single,lasting"},
+	{featureRevocation, 8, "single,lasting,bridge,black-hole"},
 }

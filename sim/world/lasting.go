@@ -98,11 +98,16 @@ func (d drill) lasting() error {
 	return nil
 }
 
+// clientOf returns a Redis client that uses only one machine.
+func (d drill) clientOf(m *machine, name string) *user {
+	u := &user{worker: &worker{w: d.World, network: d.operator.network}, rng: d.cfg.random(name)}
+	u.speakRedis(clientPort).redis.only = m
+	return u
+}
+
 // checkService sends commands to one machine until ctx ends. It returns the first broken rule.
 func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error {
-	u := &user{worker: &worker{w: d.World, network: d.operator.network}}
-	u.rng = d.cfg.random(fmt.Sprint("client of node ", m.number))
-	u.speakRedis(clientPort).redis.only = m
+	u := d.clientOf(m, fmt.Sprint("client of node ", m.number))
 	defer u.redis.close()
 	for settled := time.Now().Add(time.Second + failoverTime); sleepAbout(ctx, u.rng, 200); {
 		mustSucceed := time.Now().After(settled)

@@ -72,10 +72,10 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		Elapsed: m.clock.elapsed,
 		Adjust:  m.adjust,
 	}
+	c.ACLPasswordHash = "sha256"
+	c.AuthFailuresPerMinute = 0
 	if run.uses(featureLogins) {
 		c.UsersFile = usersFile
-		c.ACLPasswordHash = "sha256"
-		c.AuthFailuresPerMinute = 0
 		c.Machine.SettingsFS = m.w.settingsFiles()
 	}
 	return c

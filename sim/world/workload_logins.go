@@ -49,10 +49,10 @@ func (l *logins) change(ctx context.Context) error {
 		command = []string{"acl", "deluser", "app"}
 	}
 	reply := l.admin.redis.do(ctx, command...)
-	switch reply.Outcome {
-	case history.OK:
+	switch {
+	case usersStored(reply):
 		l.applied = append(l.applied, l.begun)
-	case history.Unknown:
+	case reply.Outcome == history.Unknown:
 		l.unknown = true
 	}
 	return errorOf(reply)

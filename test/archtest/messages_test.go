@@ -35,6 +35,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/node/snapshots", `^(transferHeader|RoomRequest|roomReply)$`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
 	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|FlushScripts)$`},
+	{"internal/protocol/wire", `^(UsersUpdate|ReplacedUsers)$`},
 	{"internal/cluster/statemachine", `^stateFormat$`},
 	{"internal/storage/snapshot", `^formatVersion$`},
 	{"internal/changelog", `^fileVersion$`},

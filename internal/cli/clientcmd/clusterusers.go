@@ -2,6 +2,7 @@ package clientcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -36,6 +37,9 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 			var reply wire.AdminUsersReply
 			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {
 				return err
+			}
+			if len(reply.Unconfirmed) > 0 {
+				return errors.New(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(reply.Unconfirmed, ", ")))
 			}
 			if file != "" && !a.json {
 				words := countOf(len(reply.Users), "user") + " on every node"

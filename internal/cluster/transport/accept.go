@@ -177,11 +177,14 @@ func (c *conn) sendAnswer(h hello) error {
 		cluster: c.t.options.Cluster,
 		boot:    c.t.options.Boot,
 	}
-	if err := c.SetDeadline(time.Time{}); err != nil {
+	if err := c.SetDeadline(time.Now().Add(c.t.limits.Handshake)); err != nil {
 		return err
 	}
 	b := a.append(nil)
-	return c.send(append(b, c.proof.tag(b)...))
+	if err := c.send(append(b, c.proof.tag(b)...)); err != nil {
+		return err
+	}
+	return c.introduce(h, h.from, a.version)
 }
 
 func refuse(code RefusalCode, format string, args ...any) *RefusedError {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // writePiece is the number of bytes to which one write deadline applies.
@@ -23,6 +24,10 @@ type conn struct {
 	t        *Transport
 	proof    *proof // nil: no secret; set by the handshake, then used by the goroutine that sends or reads a reply
 	writing  sync.Mutex
+
+	// Guarded by t.mu; zero until the connection has passed Options.Introduce.
+	member  ring.NodeID
+	purpose purpose
 }
 
 // track registers a connection, so that Close closes it too. It returns nil if the transport is closed; raw

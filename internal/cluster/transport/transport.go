@@ -90,6 +90,9 @@ type Options struct {
 	// Admit, if not nil, may refuse a node that knows the cluster's id, such as a removed member.
 	// The error's text goes to that node, with the code NotAdmitted unless it is a *RefusedError.
 	Admit func(node ring.NodeID, boot uint64) error
+	// Introduce, if not nil, runs at both ends of each connection between two members, as the last step of the
+	// handshake. An error closes the connection.
+	Introduce func(Introduction) error
 	// Greeting, if not nil, returns the first frame for each connection that carries frames. The receiver passes
 	// it to CheckGreeting before the Handler, and closes the connection after an error.
 	Greeting      func() []byte

@@ -60,18 +60,24 @@ func TestLibraries_ChangeNeedsTheCurrentRevisionAndCountsOncePerWrite(t *testing
 	})
 }
 
+// publishedUsers keeps the last users from the log.
+type publishedUsers struct {
+	peers.Users
+	document string
+}
+
+func (p *publishedUsers) Changed(document string, _ uint64) { p.document = document }
+
 func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
-		published := ""
+		published := new(publishedUsers)
 		seen := r.View().UsersRevision
-		u := Users{Local: peers.Local{Meta: r, Network: network}, Changed: func(document string, _ uint64) {
-			published = document
-		}}
+		u := Users{Local: peers.Local{Meta: r, Network: network}, Copy: published}
 		for _, document := range []string{"first", "too late"} {
 			swapped, err := u.SwapUsers(t.Context(), seen, document)
-			if err != nil || swapped != (document == "first") || published != "first" {
-				t.Errorf("%s: swapped %v, %v; published %q", document, swapped, err, published)
+			if err != nil || swapped != (document == "first") || published.document != "first" {
+				t.Errorf("%s: swapped %v, %v; published %q", document, swapped, err, published.document)
 			}
 		}
 	})

@@ -11,6 +11,7 @@
 //	          It also finds links that are broken between two running nodes (links.go), and proves that
 //	          this node reaches a working leader (probe.go)
 //	Starts    refuses a peer that was set back to an old copy of its data directory. Only this state is on disk
+//	Trust     gives the peers the newest users, and disconnects those that lack them or were removed
 //
 // Outdated reports decide nothing: [States.Flags] omits those of a peer that is silent or stuck. Only Starts and
 // the version gate remember an absent node (docs/decisions/0121-outdated-reports.md).
@@ -22,7 +23,7 @@
 //
 // # Goroutines and locks
 //
-// The node runs Starts.Run, and the package starts no goroutine. Those of the transport call the handlers. Only
+// The node runs Starts.Run and Trust.Run. The goroutines of the transport call the handlers. Only
 // the Raft loop writes Own and sends gossip. A write can check Own.HasFlag and States.AnyHasFlag without a
 // lock.
 //

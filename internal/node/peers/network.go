@@ -96,6 +96,8 @@ type Network struct {
 	*transport.Transport // set by Listen
 	// Starts is set before Listen. Without it, no peer is refused for an old copy of its data directory.
 	Starts *Starts
+	// Trust is set before Listen. Only a node without clients may lack it.
+	Trust *Trust
 	// ReceiveSnapshot is set before Listen.
 	ReceiveSnapshot SnapshotHandler
 	// Admission is how other nodes prove that they belong to the cluster; "": the node has no port for them. Listen
@@ -146,6 +148,9 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	if n.Starts != nil {
 		o.Greeting = n.Starts.greeting
 		o.CheckGreeting = n.Starts.checkGreeting
+	}
+	if n.Trust != nil {
+		o.Introduce = n.Trust.introduce
 	}
 	o.Connected = n.gossip.greet
 	o.ManyPeers = n.gossip.relay.large.Load
@@ -245,7 +250,7 @@ func (n *Network) CallAll(ctx context.Context, kind uint8, body []byte) map[ring
 }
 
 // AwaitPeers waits until the other nodes have applied the same commands of the meta group as this one. A
-// client can then call a new function, or log in as a new user, at each of them. It gives up after
+// client can then call a new function at each of them. It gives up after
 // CatchUpTimeout: a node that does not answer cannot lead a partition for long either.
 func (n *Network) AwaitPeers(ctx context.Context) {
 	n.callEach(ctx, CatchUpTimeout, CallCatchUp, strconv.AppendUint(nil, n.meta.View().Index, 10), (*meta.Member).Up)
@@ -321,7 +326,7 @@ func (d dispatcher) running() bool { return d.ready() || d.joining() }
 
 func (d dispatcher) Frame(from ring.NodeID, frame []byte) {
 	d.states.recordContact(from)
-	if len(frame) == 0 {
+	if len(frame) == 0 || d.Trust.refusesFrame(from, frame[0]) {
 		return
 	}
 	kind := frame[0]

@@ -506,6 +506,8 @@ type AdminUser struct {
 type AdminUsersReply struct {
 	Revision uint64 `json:"revision"` // counts the changes of the users
 	Changed  bool   `json:"changed"`
+	// Unconfirmed names the servers that may still have earlier users, if the request has a document.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 	// The next three are empty if the request has Seen.
 	Users   []AdminUser `json:"users"`
 	Summary string      `json:"summary"` // for people: the users who can log in

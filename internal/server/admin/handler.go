@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -90,7 +91,7 @@ func (h *handler) guardedFor(
 		var limited *auth.LimitedError
 		switch {
 		case err == nil && user.May(action):
-			next(w, r, user)
+			h.serveAs(user, w, r, next)
 		case err == nil:
 			http.Error(w, user.Deny(r.URL.EscapedPath(), action).Error(), http.StatusForbidden)
 		case err == auth.ErrLoading && h.opts.State().Reason == wire.RemovedText:
@@ -105,6 +106,19 @@ func (h *handler) guardedFor(
 			http.Error(w, "this requires a user name and password (HTTP basic authentication)", http.StatusUnauthorized)
 		}
 	})
+}
+
+// serveAs calls next, and cancels a request that outlasts its user's rights, such as a backup.
+func (h *handler) serveAs(
+	user *auth.User, w http.ResponseWriter, r *http.Request, next func(http.ResponseWriter, *http.Request, *auth.User),
+) {
+	if users := h.opts.Users; users != nil {
+		began := time.Now()
+		ctx, cancel := users.While(r.Context(), func() bool { return !users.Outdated(user, began) })
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
+	next(w, r, user)
 }
 
 // knows reports whether a request may use this Host header. A web page can point a name of its own to this

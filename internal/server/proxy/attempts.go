@@ -320,7 +320,9 @@ func (p *partitionRequest) send() {
 	ctx := f.conn.ctx
 	cluster := f.conn.cluster
 	if f.waiter != nil {
-		ctx = f.waiter.ctx
+		var cancel context.CancelFunc
+		ctx, cancel = f.conn.proxy.Users.While(f.waiter.ctx, f.waiter.isAuthorized)
+		defer cancel()
 	}
 	if !time.Now().Before(f.deadline) {
 		p.giveUp(cmp.Or(p.unavailableErr, errLate))

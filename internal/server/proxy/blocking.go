@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -247,6 +248,12 @@ func (w *waiter) Attempted() {
 // StopRetrying implements request.Waiter. The attempt keeps the request-timeout that any request has.
 func (w *waiter) StopRetrying() {
 	time.AfterFunc(w.conn.cluster.RequestTimeout()-time.Since(w.attemptedAt), w.cancel)
+}
+
+// isAuthorized reports whether the client may still run the command. An attempt can be retried for any time, so it
+// must not keep the rights of its start. It is safe for concurrent use during an attempt.
+func (w *waiter) isAuthorized() bool {
+	return w.conn.client.PresentUser().Authorize(w.cmd.Spec, w.cmd.Args, auth.AnyDatabase) == nil
 }
 
 // Waits implements request.Waiter.

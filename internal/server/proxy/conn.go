@@ -92,15 +92,16 @@ const (
 )
 
 // Connect returns the backend of a new connection. address is the client's network address. engine is the
-// engine of this node, and own is the client's backend in that engine. Both are nil in a router.
+// engine of this node, and own is the client's backend in that engine. Both are nil in a router. After the end of
+// ctx, no request is retried.
 func (p *Proxy) Connect(
-	client request.Client, address string, engine request.Engine, own request.LocalBackend,
+	ctx context.Context, client request.Client, address string, engine request.Engine, own request.LocalBackend,
 ) *ConnBackend {
 	c := &ConnBackend{proxy: p, cluster: p.Cluster, client: client, engine: engine, nodeBackend: own, address: address}
 	c.clientLane = p.Cluster.lanes.Add(1)
 	c.maxDepth = firstMaxDepth
 	c.wake = client.Signal(c.receive)
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancel(ctx)
 	settings := p.Live.Current()
 	fitting := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
 	c.window.Allowed = int(max(minWindow, min(firstWindow, fitting)))

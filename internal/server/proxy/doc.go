@@ -4,7 +4,7 @@
 //
 //	cluster := proxy.New(options) // one for the process; it uses the Go client
 //	cluster.Connect()
-//	conn := (&proxy.Proxy{Cluster: cluster, ...}).Connect(client, address, engine, own)
+//	conn := (&proxy.Proxy{Cluster: cluster, ...}).Connect(ctx, client, address, engine, own)
 //
 // Each request in progress is a forwardedRequest, which consists of partitionRequests. A partitionRequest is
 // one native frame to one node. Nearly every request has exactly one, even if its keys are in several
@@ -66,7 +66,7 @@
 //   - Clients never get a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH,
 //     NEEDS_COORDINATOR).
 //   - The rights of the user are checked here, because the nodes trust this process. A script or an
-//     FT.* command carries them to the node.
+//     FT.* command carries them to the node. Package auth explains how the users stay current.
 //   - A View never changes.
 //
 // See docs/decisions/0057, 0064, 0090 and 0093 for the alternatives.

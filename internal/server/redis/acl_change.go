@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -48,7 +49,7 @@ func handleACLLoad(s *frontEnd, cmd call) {
 }
 
 func handleACLSave(s *frontEnd, cmd call) {
-	changeUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, _ *auth.User) error {
+	runWithUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, _ *auth.User) error {
 		w.OK()
 		return users.Save(ctx)
 	})
@@ -91,9 +92,22 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 // usersChange changes the users, and writes the reply. An error replaces the reply. by is the client's user.
 type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error
 
-// changeUsers runs change in the background. If the client has removed its own user, it gets the reply
-// before its connection ends.
+// changeUsers is runWithUsers, but also reports the servers that do not confirm the change.
 func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
+	runWithUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
+		if err := change(ctx, w, users, by); err != nil {
+			return err
+		}
+		if servers := s.shared.ConfirmUsers(ctx); len(servers) > 0 {
+			return resp.Err(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(servers, ", ")))
+		}
+		return nil
+	})
+}
+
+// runWithUsers runs change in the background. If the client has removed its own user, it gets the reply
+// before its connection ends.
+func runWithUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	users := s.shared.UserManager
 	by := s.conn.Login.User
 	revoked := false

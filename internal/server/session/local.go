@@ -9,7 +9,6 @@ import (
 // their requests, and it refuses the commands that need a node (nodeCommands).
 func (s *Shared) AttachNode() {
 	if !s.HasNode() {
-		s.routerID = RandomHex(32)
 		return
 	}
 	s.Slots = s.Local.State.Slots()
@@ -20,7 +19,7 @@ func (s *Shared) AttachNode() {
 // Identity returns the ids of the node and its cluster. A router has a random id, and no cluster id.
 func (s *Shared) Identity() (nodeID, clusterID string) {
 	if !s.HasNode() {
-		return s.routerID, ""
+		return s.RouterID, ""
 	}
 	return s.Local.State.Identity()
 }

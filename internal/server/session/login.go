@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -25,6 +26,12 @@ type Login struct {
 	// ChangesUsers is set while a command of this session changes the users. It gets its reply even if
 	// the change ends the connection: see Shared.EndRevoked.
 	ChangesUsers atomic.Bool
+}
+
+// loginRecord has the user of a connection as it was at the login.
+type loginRecord struct {
+	user *auth.User
+	at   time.Time
 }
 
 // nobody is a user without rights. Never change it.
@@ -50,16 +57,33 @@ func (l *Login) setUser(user *auth.User) {
 	s.FrontEnd.UserChanged()
 }
 
+// begin is setUser for a new login.
+func (l *Login) begin(user *auth.User) {
+	s := l.session
+	var record *loginRecord
+	if user != nil {
+		record = &loginRecord{user, time.Now()}
+	}
+	s.Status.login.Store(record)
+	l.setUser(user)
+}
+
+// revoked reports whether the connection must end: see auth.Users.Revoked. It is safe for concurrent use.
+func (l *Login) revoked() bool {
+	record := l.session.Status.login.Load()
+	return record != nil && l.session.Shared.Users.Revoked(record.user, record.at)
+}
+
 // Reset gives the session the user of a new connection: default, if that needs no password.
 func (l *Login) Reset() {
 	l.removed = false
 	if l.session.State.FromNode {
-		l.setUser(auth.Everybody())
+		l.begin(auth.Everybody())
 		return
 	}
 	users := l.session.Shared.Users
 	known := users.Known() // first, so that a cluster without passwords never answers NOAUTH
-	l.setUser(users.Anonymous(l.session.RemoteAddr.Addr()))
+	l.begin(users.Anonymous(l.session.RemoteAddr.Addr()))
 	if l.User == nil && !known {
 		l.Early = true
 	}
@@ -71,6 +95,9 @@ func (l *Login) CurrentUser() *auth.User {
 	user := l.session.Shared.Users.Current(l.User)
 	switch {
 	case user != l.User:
+		if l.revoked() { // EndRevoked closes the connection later, or has run just before the login
+			user = nil
+		}
 		l.removed = user == nil
 		l.setUser(user)
 	case user == nil && !l.removed: // default may have lost its password
@@ -128,26 +155,27 @@ func (s *Shared) UnlessRemoved(err error) error {
 
 // LogIn sets the session's user.
 func (l *Login) LogIn(user *auth.User) {
-	l.setUser(user)
+	l.begin(user)
 	l.CurrentUser() // the users may have changed during the password check
 	l.session.PublishInfo(*l.session.Status.Info.Load())
 }
 
 // Revoked is why EndRevoked closes connections.
-const Revoked = "the user was removed, or has lost the right to a subscription"
+const Revoked = "the user was removed, has lost the right to a subscription, " +
+	"or has changed while this server was cut off"
 
-// EndRevoked closes the connections whose user was removed, or has lost the right to one of their
+// EndRevoked closes the connections whose login is revoked, or whose user has lost the right to one of their
 // subscriptions. It spares those that are changing the users, and reports whether own is one of them.
 // own may be nil.
 func (s *Shared) EndRevoked(own *Session) (ownRevoked bool) {
 	subscribers := s.Hub.Revoked()
 	for _, ses := range s.Sessions.Open() {
-		user := ses.Status.user.Load()
 		switch {
-		case !subscribers[ses.ID] && (user == nil || s.Users.Current(user) != nil):
+		case !subscribers[ses.ID] && !ses.Login.revoked():
 		case ses.Login.ChangesUsers.Load():
 			ownRevoked = ownRevoked || ses == own
 		default:
+			ses.revoke()
 			s.Disconnect(ses, metrics.ClosedKilled, Revoked)
 		}
 	}

@@ -110,7 +110,10 @@ func (s *Session) beginPending(w *PendingReply) {
 func (s *Session) InBackground(work func(ctx context.Context, w *resp.Writer) error) *PendingReply {
 	w := s.NewPendingReply()
 	s.Shared.Background.Go(func() {
-		if err := work(s.Shared.Ctx, &w.Buf); err != nil {
+		ctx, cancel := context.WithCancel(s.Shared.Ctx)
+		defer cancel()
+		defer context.AfterFunc(s.authorized, cancel)()
+		if err := work(ctx, &w.Buf); err != nil {
 			w.Buf.Buf = nil
 			w.Reply.Err = err
 		}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"net/netip"
 	"sync/atomic"
 
@@ -47,6 +48,10 @@ type Session struct {
 	Messages UnreadMessages
 	// Disconnecting is set once another goroutine has started to close the connection, and has logged the reason.
 	Disconnecting atomic.Bool
+	// authorized ends when revoke is called, because the user has lost the connection. Its requests that still
+	// wait for other nodes then get no further attempt.
+	authorized context.Context
+	revoke     context.CancelFunc
 
 	// Input: bytes arrive in input, and the front end turns them into requests.
 
@@ -125,8 +130,9 @@ type Status struct {
 
 	// The user.
 
-	user      atomic.Pointer[auth.User] // a copy of Login.User: see LoadUser
-	HelloUser atomic.Pointer[auth.User] // the user of a native client, as it was during the handshake
+	user      atomic.Pointer[auth.User]   // a copy of Login.User: see LoadUser
+	login     atomic.Pointer[loginRecord] // nil: not logged in
+	HelloUser atomic.Pointer[auth.User]   // the user of a native client, as it was during the handshake
 
 	// What the reaper needs to enforce the timeouts (reaper.go).
 

@@ -46,6 +46,10 @@ type Options struct {
 	Removal func() error
 	// ProofAge returns how long ago this process has last reached a working leader; nil: always 0.
 	ProofAge func() time.Duration
+	// ConfirmNodes is peers.Trust.Confirm. It is nil without peers.
+	ConfirmNodes func(ctx context.Context, revision uint64) (unconfirmed []string)
+	// RouterID identifies a process without a node: 32 hexadecimal digits, new at each start.
+	RouterID string
 	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
 	// vega-router has none. Without both, there is only the user default, without a password.
 	Users       *auth.Users
@@ -90,11 +94,11 @@ type Shared struct {
 
 	Slots      *atomic.Pointer[ring.Table] // the node's; nil without one
 	Durability wire.Durability             // of writes
-	routerID   string                      // of a process without a node: 32 hexadecimal digits, new at each start
 	proxies    proxy.Proxy
 	Scripts    *script.Engine // compiles and caches them
 	// RouterFlushes is the highest count of SCRIPT FLUSH that a node has reported to this router.
 	RouterFlushes atomic.Uint64
+	routerConns   routerConns
 
 	Hub   *pubsub.Hub
 	led   []bool      // partitions at the last call of CheckLeaders
@@ -250,6 +254,7 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 	traffic.Connections[metrics.ProtocolUnknown].Add(1)
 
 	ses := &Session{Shared: s, Link: l, ID: s.NextID.Add(1), RemoteAddr: from, LocalAddr: to}
+	ses.authorized, ses.revoke = context.WithCancel(context.Background())
 	ses.Login.session = ses
 	ses.Memory.session = ses
 	ses.Meter.session = ses

@@ -1,0 +1,51 @@
+package client
+
+import (
+	"net"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// earlyConn is a connection during a rawclient.Handshake, before it has goroutines of its own.
+type earlyConn struct {
+	conn     net.Conn
+	maxFrame uint32
+	unread   []byte
+}
+
+// ask sends a request and waits for its reply. It skips pushed topologies: see Client.connected.
+func (c *earlyConn) ask(req *wire.Request) ([]byte, error) {
+	if _, err := c.conn.Write(req.Append(nil)); err != nil {
+		return nil, err
+	}
+	for {
+		frame, err := c.readFrame()
+		if err != nil {
+			return nil, err
+		}
+		var reply wire.Response
+		if err := reply.Decode(frame); err != nil {
+			return nil, err
+		}
+		if reply.Kind != wire.KindTopology {
+			return reply.Body, reply.Err()
+		}
+	}
+}
+
+func (c *earlyConn) readFrame() ([]byte, error) {
+	for {
+		frame, size, err := wire.ParseFrame(c.unread, c.maxFrame)
+		if err != nil || size > 0 {
+			c.unread = c.unread[size:]
+			return frame, err
+		}
+		buf := slices.Grow(c.unread, 1024)
+		n, err := c.conn.Read(buf[len(buf):cap(buf)])
+		if err != nil && n == 0 {
+			return nil, err
+		}
+		c.unread = buf[:len(buf)+n]
+	}
+}

@@ -1,0 +1,77 @@
+package auth
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func usersWithAnn(t *testing.T) *Users {
+	s := NewUsers(types.Table(), false)
+	must(t, s.Install("user ann on >old ~* +get", 1))
+	return s
+}
+
+func TestLearn_NeverGoesBackAndWaitsForFollow(t *testing.T) {
+	s := NewUsers(types.Table(), false)
+	must(t, s.Learn(wire.UsersUpdate{Revision: 3, Document: "user bob on nopass"}))
+	if s.Known() {
+		t.Error("the users apply before Follow")
+	}
+	must(t, s.Follow())
+	must(t, s.Learn(wire.UsersUpdate{Revision: 2, Document: "user ann on nopass"}))
+	if s.Find("ann") != nil || s.Find("bob") == nil {
+		t.Errorf("the users are %q, want only bob", s.Newest().Document)
+	}
+}
+
+func TestExpired_IsNotPostponedByLaterChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := usersWithAnn(t)
+		const pause = 50 * time.Millisecond
+		start := time.Now()
+		for revision := uint64(2); time.Since(start) < 2*gracePeriod; revision++ {
+			must(t, s.Learn(wire.UsersUpdate{Revision: revision, Document: "user ann on"}))
+			if want := time.Since(start) >= gracePeriod; s.Expired(1) != want || s.Expired(revision-1) {
+				t.Fatalf("after %v, Expired(1) = %v, want %v, and a valid previous revision",
+					time.Since(start), s.Expired(1), want)
+			}
+			time.Sleep(pause)
+		}
+		if got, most := len(s.Newest().Replaced), int(gracePeriod/pause)+1; got > most {
+			t.Errorf("the server remembers %d changes, want at most %d", got, most)
+		}
+	})
+}
+
+func TestRevoked_EndsOnlyWhatALateServerMayHaveAllowedWrongly(t *testing.T) {
+	const timely, late = time.Second, time.Minute
+	for _, tc := range []struct {
+		rules               string
+		changeAgo, loginAgo time.Duration
+		want                bool
+	}{
+		{"on >new ~* +get", timely, 0, false},
+		{"on >new ~* +get", late, 0, true},
+		{"on >new ~* +get", late, time.Hour, false},
+		{"off >old ~* +get", late, 0, true},
+		{"on >old >new ~* +get", late, 0, false},
+		{"on >old ~a +get", timely, time.Hour, false},
+		{"on >old ~a +get", late, time.Hour, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := usersWithAnn(t)
+			ann := s.Find("ann")
+			// The log brings the change, and a peer then tells its age.
+			must(t, s.Learn(wire.UsersUpdate{Revision: 2, Document: "user ann " + tc.rules}))
+			age := wire.ReplacedUsers{Revision: 1, AgoMs: tc.changeAgo.Milliseconds()}
+			must(t, s.Learn(wire.UsersUpdate{Revision: 2, Replaced: []wire.ReplacedUsers{age}}))
+			if got := s.Revoked(ann, time.Now().Add(-tc.loginAgo)); got != tc.want {
+				t.Errorf("%q %v ago, login %v ago: Revoked = %v, want %v", tc.rules, tc.changeAgo, tc.loginAgo, got, tc.want)
+			}
+		})
+	}
+}

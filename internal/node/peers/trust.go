@@ -1,0 +1,261 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// A node trusts its peers to check the rights of their clients. So it has connections only with members whose
+// users are current:
+//
+//  1. Each connection starts with a comparison of the users, and the node with the newer ones sends them.
+//  2. After a change, a node calls each peer with which it has connections. A call is a new connection.
+//  3. If a peer's users expire before that succeeds, the node closes all connections with the peer.
+//
+// None of this needs a disk, the Raft loop or a majority. A node of 0.2.0 gets users only from the log. So it keeps
+// its Raft messages, and loses only its requests and transactions. See docs/decisions/0122.
+
+const (
+	// trustInterval is the time between two checks of the peers.
+	trustInterval = 200 * time.Millisecond
+	// confirmPause is the time between two calls to a peer for which a client waits.
+	confirmPause = 50 * time.Millisecond
+)
+
+// Users is a node's copy of the cluster's users. auth.Manager implements it, and describes the methods.
+type Users interface {
+	Changed(document string, revision uint64)
+	Receive(wire.UsersUpdate)
+	Newest() wire.UsersUpdate
+	Updated() <-chan struct{}
+	Expired(revision uint64) bool
+}
+
+// Trust keeps the users of the peers current, and disconnects the peers that are outdated or removed. It is safe
+// for concurrent use.
+type Trust struct {
+	Local
+	users Users
+
+	mu        sync.Mutex
+	revisions map[ring.NodeID]uint64 // that the peers have confirmed; guarded by mu
+	calling   map[ring.NodeID]bool   // the peers with a call of Run in progress; guarded by mu
+}
+
+// NewTrust returns the value for Network.Trust.
+func NewTrust(local Local, users Users) *Trust {
+	return &Trust{Local: local, users: users, revisions: map[ring.NodeID]uint64{}, calling: map[ring.NodeID]bool{}}
+}
+
+// revisionOf returns the newest revision that a peer has confirmed. No node has older users than the first.
+func (t *Trust) revisionOf(peer ring.NodeID) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return max(t.revisions[peer], 1)
+}
+
+func (t *Trust) recordRevision(peer ring.NodeID, revision uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.revisions[peer] = max(t.revisions[peer], revision)
+}
+
+// needsLog reports whether a peer may be too old to take users from a connection.
+func (t *Trust) needsLog(peer ring.NodeID) bool { return !t.Network.Supports(peer, clusterversion.V3) }
+
+// lagsInLog reports whether the users of such a peer have expired. It can confirm only the revisions in this node's log.
+func (t *Trust) lagsInLog(peer ring.NodeID) bool {
+	view := t.Meta.View()
+	revision := t.revisionOf(peer)
+	return view != nil && revision < view.UsersRevision && t.users.Expired(revision)
+}
+
+// refusesFrame reports whether a frame acts for the clients of an outdated node of 0.2.0. t may be nil.
+func (t *Trust) refusesFrame(from ring.NodeID, kind uint8) bool {
+	return kind == FrameExchange && t != nil && t.needsLog(from) && t.lagsInLog(from)
+}
+
+// introduce is transport.Options.Introduce.
+func (t *Trust) introduce(in transport.Introduction) error {
+	if view := t.Meta.View(); view != nil && view.Tombstoned(in.Peer) {
+		return errors.New("the node was removed from the cluster")
+	}
+	if in.Version < clusterversion.V3 {
+		if in.Requests && t.lagsInLog(in.Peer) {
+			return errors.New("the node has not confirmed the current users: check its disk and its network")
+		}
+		return nil
+	}
+	own := t.users.Newest()
+	other, err := t.swap(in, own.For(own.Revision))
+	if err != nil {
+		return err
+	}
+	if own.Revision != other.Revision {
+		// One side sends its users. The empty update then confirms that they apply.
+		for _, update := range []wire.UsersUpdate{own.For(other.Revision), {}} {
+			if _, err := t.swap(in, update); err != nil {
+				return err
+			}
+		}
+	}
+	t.recordRevision(in.Peer, max(own.Revision, other.Revision))
+	return nil
+}
+
+// swap sends an update, and applies and returns that of the peer.
+func (t *Trust) swap(in transport.Introduction, own wire.UsersUpdate) (other wire.UsersUpdate, err error) {
+	message, _ := json.Marshal(own) // no field can fail
+	message, err = in.Swap(message)
+	if err == nil {
+		err = json.Unmarshal(message, &other)
+	}
+	if err != nil {
+		return other, fmt.Errorf("compare the users: %w", err)
+	}
+	t.users.Receive(other)
+	return other, nil
+}
+
+// call makes one attempt to get a peer's confirmation of the users. For all but an old peer, the handshake of the
+// call is enough.
+func (t *Trust) call(ctx context.Context, peer ring.NodeID) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	defer cancel()
+	var index, revision uint64
+	if view := t.Meta.View(); view != nil && t.needsLog(peer) {
+		index = view.Index
+		revision = view.UsersRevision
+	}
+	_, err := t.Network.CallNode(ctx, peer, CallCatchUp, strconv.AppendUint(nil, index, 10))
+	if err == nil {
+		t.recordRevision(peer, revision)
+	}
+	return err
+}
+
+// Run checks the peers until ctx ends. The node must have the meta state.
+func (t *Trust) Run(ctx context.Context) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	for {
+		view := t.Meta.View() // from before the pause, in which a removed node can apply its own removal
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.users.Updated():
+		case <-t.Clock.Next(trustInterval):
+		}
+		newest := t.users.Newest().Revision
+		for _, peer := range t.watched(view) {
+			switch {
+			case view.Tombstoned(peer):
+				t.Network.Disconnect(peer, false)
+			case t.revisionOf(peer) < newest:
+				t.disconnectIfExpired(peer)
+				t.startCall(ctx, &calls, peer)
+			}
+		}
+	}
+}
+
+// watched returns the peers that must confirm each change. The others get the users with their next connection.
+func (t *Trust) watched(view *meta.State) []ring.NodeID {
+	peers := t.Network.Introduced()
+	for _, m := range view.Members {
+		if m.ID != t.Network.Self() && m.Up() && t.needsLog(m.ID) && !slices.Contains(peers, m.ID) {
+			peers = append(peers, m.ID)
+		}
+	}
+	return peers
+}
+
+func (t *Trust) disconnectIfExpired(peer ring.NodeID) {
+	expired := t.users.Expired(t.revisionOf(peer))
+	needsLog := t.needsLog(peer)
+	if needsLog {
+		expired = t.lagsInLog(peer)
+	}
+	if expired && t.Network.Disconnect(peer, needsLog) {
+		t.Logger.Warn("a node has not confirmed a change of the users, and is disconnected until it does",
+			"peer", t.Meta.NameOf(peer))
+	}
+}
+
+// startCall calls a peer in the background, unless an earlier call is still in progress.
+func (t *Trust) startCall(ctx context.Context, calls *sync.WaitGroup, peer ring.NodeID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.calling[peer] {
+		return
+	}
+	t.calling[peer] = true
+	calls.Go(func() {
+		_ = t.call(ctx, peer) // Run tries again
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.calling, peer)
+	})
+}
+
+// Confirm waits until all members have a revision of the users, or ctx ends. It returns the names of those that
+// may still use an earlier one.
+func (t *Trust) Confirm(ctx context.Context, revision uint64) (unconfirmed []string) {
+	view := t.Meta.View()
+	names := make([]string, len(view.Members))
+	var all sync.WaitGroup
+	for i, m := range view.Members {
+		if m.ID == t.Network.Self() || m.State == meta.Removed {
+			continue
+		}
+		all.Go(func() {
+			if !t.await(ctx, m.ID, revision) {
+				names[i] = fmt.Sprintf("node %s (%s)", view.NameOf(&m), m.Addr)
+			}
+		})
+	}
+	all.Wait()
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// await returns true when a peer has confirmed a revision, or is not running. A node that starts lets no client
+// in until a majority has confirmed its users.
+func (t *Trust) await(ctx context.Context, peer ring.NodeID, revision uint64) bool {
+	for t.revisionOf(peer) < revision {
+		if ctx.Err() != nil {
+			return false
+		}
+		err := t.call(ctx, peer)
+		if isAbsent(err) && !slices.Contains(t.Network.Introduced(), peer) {
+			t.Logger.Warn("a node has not confirmed the users, and seems to be stopped",
+				"peer", t.Meta.NameOf(peer), "err", err)
+			break
+		}
+		if t.revisionOf(peer) < revision {
+			timeutil.Sleep(ctx, confirmPause)
+		}
+	}
+	return true
+}
+
+// isAbsent reports whether a call has found no process, or another node, at the address of a peer.
+func isAbsent(err error) bool {
+	if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
+		return refused.Code == transport.WrongNode || refused.Code == transport.OwnAddress
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}

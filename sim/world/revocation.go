@@ -1,0 +1,132 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// revocationTime is the time after an acknowledged change of the users from which a withdrawn right must not work.
+const revocationTime = 5 * time.Second
+
+// revocations are the ways in which the user thief loses its rights.
+var revocations = []struct {
+	command          string
+	keepsConnections bool
+}{
+	{"acl deluser thief", false},
+	{"acl setuser thief resetkeys resetchannels", false},
+	{"acl setuser thief -@all", false},
+	{"acl setuser thief resetpass >new", true},
+	{"acl setuser thief off", true},
+}
+
+// usersStored reports whether a reply acknowledges a change of the users.
+func usersStored(reply history.Reply) bool {
+	return reply.Outcome == history.OK || strings.Contains(reply.Error, wire.UnconfirmedUsersText)
+}
+
+// revocation withdraws a user's rights during one or two lasting faults of a node. Five seconds later, the user
+// tries to use them at that node, until well after the faults have ended.
+func (d drill) revocation() error {
+	sick := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
+	admin := d.clientOf(d.other(sick), "administrator").redis
+	defer admin.close()
+	if err := d.insist(admin, "acl setuser thief on >old ~* &* +@all"); err != nil {
+		return err
+	}
+	change := pick(d.faultRand, revocations)
+	thieves := make([]*user, 4)
+	for i := range thieves {
+		thief := d.clientOf(sick, fmt.Sprint("thief ", i))
+		defer thief.redis.close()
+		if !change.keepsConnections && !d.trySteal(thief) {
+			return errors.New("a command fails before its right is withdrawn")
+		}
+		thieves[i] = thief
+	}
+
+	heal := sync.OnceFunc(d.injectLasting(sick))
+	defer heal()
+	time.Sleep(d.long())
+	if err := d.insist(admin, change.command); err != nil {
+		return err
+	}
+	time.Sleep(revocationTime)
+	if err := d.insist(admin, "del stolen{a} stolen{b}"); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, 7*time.Second)
+	defer cancel()
+	var attempts sync.WaitGroup
+	for _, thief := range thieves {
+		attempts.Go(func() {
+			for sleepAbout(ctx, thief.rng, 200) {
+				if d.trySteal(thief) {
+					d.fail("node %d serves a user more than five seconds after %q", sick.number, change.command)
+				}
+			}
+		})
+	}
+	time.Sleep(d.long())
+	heal()
+	attempts.Wait()
+	if reply := admin.do(d.ctx, "exists", "stolen{a}", "stolen{b}"); reply.Outcome == history.OK && reply.Got != "0" {
+		return fmt.Errorf("a write through node %d has taken effect after %q", sick.number, change.command)
+	}
+	return d.insist(admin, "acl deluser thief")
+}
+
+// injectLasting draws a lasting fault. Often the disk hangs, too, so that the log cannot bring the users.
+func (d drill) injectLasting(m *machine) (end func()) {
+	if d.faultRand.IntN(3) == 0 {
+		m.disk.hang(false)
+	}
+	fault := pick(d.faultRand, lastingFaults)
+	d.announce("lasting "+fault.name, m)
+	endFault := fault.inject(d.World, m)
+	return func() {
+		m.disk.heal()
+		endFault()
+	}
+}
+
+// insist repeats a command until it is acknowledged.
+func (d drill) insist(c *redisConn, command string) error {
+	for {
+		reply := c.do(d.ctx, strings.Fields(command)...)
+		if usersStored(reply) {
+			return nil
+		}
+		if !sleepAbout(d.ctx, d.faultRand, 50) {
+			return fmt.Errorf("%s: %s", command, reply.Error)
+		}
+	}
+}
+
+// trySteal sends a command that needs other nodes as the user thief, and reports whether it has succeeded.
+func (d drill) trySteal(u *user) bool {
+	ctx, cancel := timeLimit(answerTime)
+	defer cancel()
+	if u.redis.conn == nil && u.redis.do(ctx, "auth", "thief", "old").Got != "OK" {
+		u.redis.close() // it would be a connection of default
+		return false
+	}
+	key := pick(u.rng, []string{"stolen{a}", "stolen{b}"})
+	reply := u.redis.do(ctx, pick(u.rng, [][]string{
+		{"get", key},
+		{"set", key, ""},
+		{"eval", "return redis.call('set', KEYS[1], '')", "1", key},
+		{"mget", "stolen{a}", "stolen{b}"},
+		{"mset", "stolen{a}", "", "stolen{b}", ""},
+	})...)
+	return reply.Outcome == history.OK && !strings.HasPrefix(reply.Got, "!")
+}

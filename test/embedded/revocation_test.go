@@ -1,0 +1,284 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// revocationTime is the promise of docs/acl.md.
+const revocationTime = 5 * time.Second
+
+// revocations is a cluster with a user for each kind of revocation, and the user other. Its last node gets sick.
+type revocations struct {
+	*machines
+	admin     *resptest.Client
+	diskHangs atomic.Bool
+	users     peers.Users // of the sick node
+}
+
+const sickNode = 2
+
+// withRevocations limits the sick node to a cluster version.
+func withRevocations(t *testing.T, version clusterversion.Version, test func(*testing.T, *revocations)) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		r := &revocations{machines: m}
+		defer r.diskHangs.Store(false)
+		m.adjust = func(i int, c *vegadb.Config) {
+			c.ACLPasswordHash = "sha256"
+			if i == sickNode {
+				c.Machine.Adjust = func(o *node.Options) {
+					o.FS = hangingDisk(&r.diskHangs)
+					o.Cluster.NewestVersion = version
+					r.users = o.Cluster.Users
+				}
+			}
+		}
+		m.form()
+		r.admin = resptest.Dial(t, addrOf(0))
+		for _, name := range []string{"deleted", "limited", "rotated", "other"} {
+			r.admin.Want("+OK", "ACL SETUSER "+name+" on >old ~* &* +@all")
+		}
+		test(t, r)
+	})
+}
+
+func (r *revocations) logIn(addr, name string, setup ...string) *resptest.Client {
+	r.t.Helper()
+	return resptest.Dial(r.t, addr, append([]string{"AUTH " + name + " old"}, setup...)...)
+}
+
+// revoke makes all revocations in one change. It returns the servers that have not confirmed it.
+func (r *revocations) revoke() (unconfirmed string) {
+	r.t.Helper()
+	users := "user default on nopass ~* &* +@all\nuser other on >old ~* &* +@all\n" +
+		"user limited on >old +@all\nuser rotated on >new ~* &* +@all\n"
+	for i := range 30 { // so that the users need a full packet
+		users += fmt.Sprintf("user unused%d on >unused\n", i)
+	}
+	db := inprocess.Open(r.t, client.Options{Addresses: []string{addrOf(0)}, Timeout: time.Minute})
+	request := wire.AdminRequest{Op: wire.AdminUsers, Document: users}
+	body, err := db.Admin(r.t.Context(), request.Append(nil), client.WithNode(addrOf(0)))
+	var reply wire.AdminUsersReply
+	if err := errors.Join(err, json.Unmarshal(body, &reply)); err != nil {
+		r.t.Fatalf("replace the users: %v", err)
+	}
+	return strings.Join(reply.Unconfirmed, ", ")
+}
+
+// setPathsTo changes the network from the other nodes to a host, and keeps the connections.
+func (r *revocations) setPathsTo(host string, p simnet.Path) {
+	for i := range r.nodes {
+		if hostOf(i) != host {
+			r.network.SetPath(hostOf(i), host, p)
+		}
+	}
+}
+
+// wantNoAccess revokes rights during a fault of the server at addr, and tries to use them there just before the
+// fault ends. unconfirmed starts the report of the change.
+func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
+	t := r.t
+	r.admin.Want("+OK", "CONFIG SET notify-keyspace-events EA")
+	commands := []string{"SET stolen 1", "GET a", "GET b", "MGET a b", "MSET stolen 1 b 1", "PUBLISH news stolen"}
+	var idle, thieves []*resptest.Client
+	for _, name := range []string{"deleted", "limited"} {
+		for range commands {
+			idle = append(idle, r.logIn(addr, name, "SET a 0", "SET b 0"))
+		}
+		blocked := r.logIn(addr, name)
+		blocked.Send("BLPOP queue 0")
+		thieves = append(thieves, blocked, r.logIn(addr, name, "SUBSCRIBE __keyevent@0__:set"))
+	}
+	innocent := []*resptest.Client{r.logIn(addr, "other"), r.logIn(addr, "rotated")}
+	listener := resptest.Dial(t, addrOf(0), "SUBSCRIBE news")
+
+	fault()
+	if got := r.revoke(); !strings.HasPrefix(got, unconfirmed) || (got == "") != (unconfirmed == "") {
+		t.Errorf("the unconfirmed servers are %q, want %q", got, unconfirmed)
+	}
+	time.Sleep(revocationTime)
+	r.admin.Want("+OK", "MSET a secret b secret secret 1")
+	r.admin.Want(1, "RPUSH queue secret")
+	for i, c := range idle {
+		c.Send(commands[i%len(commands)])
+	}
+	late := resptest.Dial(t, addr)
+	loggedIn := resptest.Match(late.Do("AUTH rotated old"), "+OK")
+	time.Sleep(500 * time.Millisecond)
+
+	r.diskHangs.Store(false)
+	r.setPathsTo(strings.Split(addr, ":")[0], workingLink)
+	time.Sleep(10 * time.Second)
+	if loggedIn {
+		late.Send("SET stolen 1")
+	}
+	for i, c := range append(append(thieves, idle...), late, listener) {
+		c.Timeout = 10 * time.Millisecond
+		for reply := c.Receive(); !resptest.Lost(reply); reply = c.Receive() {
+			if strings.Contains(reply, "secret") || strings.Contains(reply, "\nstolen") {
+				t.Errorf("client %d has received %q, want no effect of a revoked right", i, reply)
+			}
+		}
+	}
+	r.admin.Want(0, "EXISTS stolen")
+	r.admin.Want(1, "LLEN queue")
+	for _, c := range innocent {
+		c.Want("secret", "GET b")
+	}
+}
+
+func TestRevocation_ReachesASickServer(t *testing.T) {
+	smallPackets := simnet.Path{Latency: time.Millisecond, MTU: 1400}
+	firewall := simnet.Path{Latency: time.Millisecond, NoDial: true}
+	for name, tc := range map[string]struct {
+		addr, unconfirmed string
+		diskHangs         bool
+		incoming          simnet.Path
+	}{
+		"hung disk":                 {addrOf(sickNode), "", true, workingLink},
+		"hung disk and firewall":    {addrOf(sickNode), "node db3", true, firewall},
+		"node that hears nothing":   {addrOf(sickNode), "node db3", false, simnet.Path{Cut: true}},
+		"node with small packets":   {addrOf(sickNode), "node db3", false, smallPackets},
+		"router beside hung disk":   {routerAddr, "", true, workingLink},
+		"router that hears nothing": {routerAddr, "router " + routerAddr, false, simnet.Path{Cut: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRevocations(t, clusterversion.Newest, func(_ *testing.T, r *revocations) {
+				r.startRouter()
+				time.Sleep(time.Second) // until it polls all nodes
+				r.wantNoAccess(tc.addr, tc.unconfirmed, func() {
+					if tc.diskHangs {
+						r.hangDisk()
+					}
+					r.setPathsTo(strings.Split(tc.addr, ":")[0], tc.incoming)
+				})
+			})
+		})
+	}
+}
+
+// hangDisk hangs the disk of the sick node, and waits until that node leads no group.
+func (r *revocations) hangDisk() {
+	r.diskHangs.Store(true)
+	r.admin.DoAll("SET a 0", "SET b 0", "SCRIPT FLUSH")
+	time.Sleep(5 * time.Second)
+}
+
+func TestRevocation_HoldsWithoutAMajority(t *testing.T) {
+	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+		r.admin.Want("+OK", "SET a 0")
+		r.setPathsTo(hostOf(sickNode), simnet.Path{Cut: true})
+		r.admin.Want(resptest.Contains(wire.UnconfirmedUsersText+"node db3"), "ACL DELUSER deleted")
+		r.admin.Want(resptest.Contains("node db3"), "ACL DELUSER deleted")
+		r.diskHangs.Store(true)
+		r.kill(1)
+		r.setPathsTo(hostOf(sickNode), workingLink)
+		time.Sleep(revocationTime)
+		r.want(addrOf(sickNode), "AUTH|deleted|old", "-WRONGPASS")
+		r.logIn(addrOf(sickNode), "other", "VEGA CONSISTENCY local", "GET a")
+	})
+}
+
+func TestRevocation_DisconnectsAnOldNodeOnlyWhileItLags(t *testing.T) {
+	withRevocations(t, clusterversion.V2, func(t *testing.T, r *revocations) {
+		time.Sleep(revocationTime)
+		thief := r.logIn(addrOf(sickNode), "deleted", "SET a 0", "SET b 0")
+		r.hangDisk()
+		r.admin.Want(resptest.Contains("node db3"), "ACL DELUSER deleted")
+		time.Sleep(revocationTime)
+		thief.Do("SET stolen 1")
+		r.admin.Want(0, "EXISTS stolen")
+
+		r.diskHangs.Store(false)
+		time.Sleep(revocationTime)
+		r.logIn(addrOf(sickNode), "other", "SET a 1", "SET b 1")
+	})
+}
+
+func TestRevocation_RoutineChangesDisturbNobody(t *testing.T) {
+	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+		r.startRouter()
+		cache := r.logIn(routerAddr, "other", "HELLO 3", "CLIENT TRACKING on", "GET cached")
+		clients := []*resptest.Client{r.logIn(routerAddr, "rotated"), r.logIn(addrOf(1), "rotated")}
+		for i := range 25 {
+			password := fmt.Sprint("new", i)
+			r.admin.Want("+OK", "ACL SETUSER rotated resetpass", ">"+password)
+			resptest.Dial(t, routerAddr, "AUTH rotated "+password)
+			for _, c := range clients {
+				c.Want("+OK", "MSET a 1 b 1")
+			}
+			time.Sleep(250 * time.Millisecond)
+		}
+		cache.Want("+PONG", "PING") // no invalidation comes first
+		for i, n := range r.nodes {
+			if closed := n.Facts().Server.Closed["killed"]; closed != 0 {
+				t.Errorf("node %d has closed %d connections, want none", i, closed)
+			}
+		}
+	})
+}
+
+func TestRevocation_EndsABlockedCommandThatWaitsForALeader(t *testing.T) {
+	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+		r.startRouter()
+		leader := hostOf(r.leaderOfB())
+		r.admin.Want(1, "RPUSH b secret")
+		r.network.SetPath(routerHost, leader, simnet.Path{Cut: true})
+		r.network.Reset(routerHost, leader)
+		time.Sleep(time.Second)
+		blocked := r.logIn(routerAddr, "limited")
+		blocked.Send("BLPOP b 0")
+		time.Sleep(time.Second)
+		r.revoke()
+		time.Sleep(revocationTime)
+		r.network.SetPath(routerHost, leader, workingLink)
+		blocked.Receive()
+		r.admin.Want(1, "LLEN b")
+	})
+}
+
+func TestRevocation_OutranksUsersThatTheLogHasLost(t *testing.T) {
+	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+		lost := r.users.Newest()
+		lost.Revision += 3
+		r.users.Receive(lost)
+		r.admin.Want(1, "ACL DELUSER deleted")
+		time.Sleep(revocationTime)
+		for i := range r.nodes {
+			r.want(addrOf(i), "AUTH|deleted|old", "-WRONGPASS")
+		}
+	})
+}
+
+func TestRemove_ClosesTheConnectionsOfTheNode(t *testing.T) {
+	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+		writer := r.logIn(addrOf(sickNode), "other", "SET a 0", "SET b 0", "PUBLISH news 0")
+		db := inprocess.Open(t, client.Options{Addresses: []string{addrOf(0)}})
+		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: r.nodes[sickNode].Facts().Node.NodeID}
+		if _, err := db.Admin(t.Context(), remove.Append(nil)); err != nil {
+			t.Fatalf("remove the node: %v", err)
+		}
+		suite.Eventually(t, "the node is removed", func() bool { return len(r.status(0).Nodes) == 2 })
+		time.Sleep(500 * time.Millisecond)
+		writer.Do("SET stolen 1")
+		r.admin.Want(0, "EXISTS stolen")
+	})
+}
