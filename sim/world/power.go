@@ -67,6 +67,8 @@ func (u *user) blackout(name string, count int) {
 	u.rng.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
 	victims := machines[:min(count, len(machines))]
 	replicas := len(w.placed.Partitions[0].Replicas)
+	// After a disk error, a kill loses the unsynced writes, too: see disk.leave.
+	othersKeepAll := !slices.ContainsFunc(machines[1:], func(m *machine) bool { return m.disk.failed })
 	oneStaysOff := count > 1 && replicas >= 3 && u.rng.IntN(4) == 0
 
 	w.correctClocks() // transactions are refused while the clocks differ
@@ -92,7 +94,7 @@ func (u *user) blackout(name string, count int) {
 		safeUntil = bound
 	}
 	writes.stop()
-	if len(victims) == 1 && replicas > 1 {
+	if len(victims) == 1 && othersKeepAll && replicas > 1 {
 		safeUntil = time.Now()
 	}
 
