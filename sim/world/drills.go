@@ -37,6 +37,8 @@ var drills = []struct {
 	{featureLongOutage, drill.longOutage},
 	// These come last, because the leaders can take half a minute to move back.
 	{featureBridge, drill.bridge},
+	{featureOutgrown, drill.outgrown},
+	{featureFullMemory, drill.fullMemory},
 	{featureLasting, drill.lasting},
 	{featureRevocation, drill.revocation},
 }

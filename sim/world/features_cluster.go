@@ -40,6 +40,10 @@ const (
 
 	featureLasting = "lasting" // one node has a lasting fault: see lasting.go
 
+	// One node has too little memory: see full_memory.go.
+	featureFullMemory = "full-memory"
+	featureOutgrown   = "outgrown"
+
 	featureRevocation = "revocation" // a user loses rights during such a fault: see revocation.go
 )
 
@@ -73,4 +77,6 @@ var clusterFeatures = []feature{
 	{featureLongOutage, 30, "single"},
 	{featureBridge, 30, "single,lasting"},
 	{featureRevocation, 8, "single,lasting,bridge,black-hole"},
+	{featureOutgrown, 25, "single,auto-splits,long-entries"},
+	{featureFullMemory, 10, "single,auto-splits,long-entries,lasting,bridge,black-hole,revocation"},
 }

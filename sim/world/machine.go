@@ -36,6 +36,7 @@ type machine struct {
 	running *processRun // nil: no process is running
 
 	id          string // of the node; "": it has never started
+	memoryLimit int64  // of the node, in bytes, during a drill
 	withoutJoin bool   // the node starts without --join
 	joined      bool   // the node has been ready
 	joinedAt    uint64 // an epoch of the cluster from that time

@@ -46,6 +46,7 @@ func (m *machine) config(l *processRun) vegadb.Config {
 			c.Fsync = policy
 		}
 	}
+	c.MemoryLimit = m.memoryLimit
 	if run.uses(featureCache) {
 		c.MemoryLimit = cacheLimit
 		c.Eviction = "volatile-lru"

@@ -1,0 +1,112 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// In these drills, one replica of the first partition has a memory limit, and the other nodes have none.
+const (
+	smallLimit  = 1 << 20
+	fillerBytes = 8000
+	fillers     = 2 * smallLimit / fillerBytes // too many for that node
+)
+
+// fullMemory injects a lasting fault into a node that is at its memory limit. After the data
+// is deleted, the majority must take writes again.
+func (d drill) fullMemory() error {
+	small := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
+	small.restartWithLimit(smallLimit)
+	defer small.restartWithLimit(0)
+	if !d.awaitConvergence() {
+		return nil // already reported
+	}
+	time.Sleep(time.Second)
+	if err := d.addFillers(10 * time.Millisecond); !errors.Is(err, client.ErrMemoryLimit) {
+		return fmt.Errorf("writes beyond the limit of a healthy replica end with %v", err)
+	}
+
+	fault := pick(d.faultRand, lastingFaults)
+	d.announce("lasting "+fault.name, small)
+	defer fault.inject(d.World, small)()
+	time.Sleep(failoverTime)
+	u := d.clientOf(d.other(small), "client of the majority")
+	defer u.redis.close()
+	ctx, cancel := context.WithTimeout(d.ctx, lastingTime)
+	defer cancel()
+	for _, command := range [][]string{append([]string{"del"}, d.fillerKeys()...), {"set", d.key, ""}} {
+		for err := errorOf(u.redis.do(ctx, command...)); err != nil; err = errorOf(u.redis.do(ctx, command...)) {
+			if !sleepAbout(ctx, d.faultRand, 200) {
+				return fmt.Errorf("during a lasting %s of a full node, %s fails: %w", fault.name, command[0], err)
+			}
+		}
+	}
+	return nil
+}
+
+// outgrown lets the data outgrow a node while it is down. It must pause near its limit and say so, and
+// catch up by itself after the data is deleted.
+func (d drill) outgrown() error {
+	small := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
+	small.kill()
+	defer small.restartWithLimit(0)
+	if err := d.addFillers(0); err != nil {
+		return err
+	}
+	small.restartWithLimit(smallLimit)
+	time.Sleep(failoverTime)
+	st, err := d.operator.status()
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.OutOfMemory }) {
+		return errors.New("the status does not name the node that has no room")
+	}
+	if used := small.running.node.Facts().Memory.UsedBytes; used > smallLimit*3/2 {
+		return fmt.Errorf("a node with a limit of %d bytes has taken %d", smallLimit, used)
+	}
+	if err := d.put(nil); err != nil {
+		return err
+	}
+	for _, key := range d.fillerKeys() {
+		if _, err := d.db.Delete(d.ctx, key); err != nil {
+			return err
+		}
+	}
+	d.awaitConvergence()
+	return nil
+}
+
+// restartWithLimit kills the node, and starts it with a memory limit in bytes; 0: none.
+func (m *machine) restartWithLimit(bytes int64) {
+	m.kill()
+	m.memoryLimit = bytes
+	m.start()
+}
+
+// fillerKeys returns keys in the slot of the drill's key.
+func (d drill) fillerKeys() (keys []string) {
+	for i := range fillers {
+		keys = append(keys, fmt.Sprintf("{%s}%d", d.key, i))
+	}
+	return keys
+}
+
+// addFillers writes the fillers, with a pause after each, up to the first error.
+func (d drill) addFillers(pause time.Duration) error {
+	for _, key := range d.fillerKeys() {
+		if _, err := d.db.Put(d.ctx, key, make([]byte, fillerBytes)); err != nil {
+			return err
+		}
+		time.Sleep(pause)
+	}
+	return nil
+}
