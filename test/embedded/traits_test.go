@@ -113,6 +113,30 @@ func TestExec_WaitsForCommandsThatAskOtherServers(t *testing.T) {
 	})
 }
 
+func TestExec_IsCountedOnceIfItWaitsForOtherServers(t *testing.T) {
+	withEachKindOfServer(t, func(t *testing.T, addr string) {
+		c := resptest.Dial(t, addr, "CONFIG RESETSTAT",
+			"MULTI", "CLIENT LIST", "EXEC",
+			"MULTI", "SET k v", "CLIENT LIST", "EXEC")
+		c.Want(resptest.Contains("cmdstat_exec:calls=2,"), "INFO commandstats")
+	})
+}
+
+func TestExec_InfoCountsTheKeysOfTheCluster(t *testing.T) {
+	withEachKindOfServer(t, func(t *testing.T, addr string) {
+		c := resptest.Dial(t, addr, "MSET a 1 b 2 c 3", "MULTI", "INFO keyspace")
+		c.Want([]any{resptest.Contains("db0:keys=3,")}, "EXEC")
+	})
+}
+
+func TestExec_ConfigSetNamesANodeThatItHasMissed(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, cluster usersCluster) {
+		c := resptest.Dial(t, cluster.Nodes()[0].Addr(), "AUTH ops old", "MULTI", "CONFIG SET maxmemory 1gb")
+		cluster.stop(2)
+		c.Want([]any{"-ERR only 2 of 3..."}, "EXEC")
+	})
+}
+
 func TestClientPause_WriteStopsExactlyWhatMayWrite(t *testing.T) {
 	const (
 		reader  = `"#!lua flags=no-writes\nreturn 1"`

@@ -38,18 +38,14 @@ func handleConfigSet(s *frontEnd, cmd call) {
 			noteIfSlow(s, cmd.spec, cmd.args, time.Since(began))
 		}
 	}
-	switch {
-	case err != nil || !s.conn.UsesProxy():
+	if err != nil || !s.conn.UsesProxy() {
 		writeOKOr(s.out, err)
-	case s.withinExec:
-		s.service.sender.SendLater(pairs)
-		s.out.OK()
-	default:
-		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
-			writeOKOr(w, s.service.sender.Send(ctx, pairs))
-			return nil
-		}, nil)
+		return
 	}
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+		writeOKOr(w, s.service.sender.Send(ctx, pairs))
+		return nil
+	}, nil)
 }
 
 // changeSettings changes all of the settings or none, and returns the error of CONFIG SET.

@@ -89,7 +89,7 @@ func writeSettings(w *resp.Writer, pairs []config.Pair) {
 // isRequirePass reports whether p sets the password of the user default.
 func isRequirePass(p config.Pair) bool { return p.Name == "requirepass" }
 
-// setsRequirePass reports whether a command, with its full name, is a valid CONFIG SET with requirepass.
+// setsRequirePass reports whether a command is a valid CONFIG SET with requirepass.
 func setsRequirePass(spec *command.Spec, args [][]byte) bool {
 	if spec.Tag != command.TagConfigSet {
 		return false

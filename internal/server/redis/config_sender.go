@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -28,42 +27,13 @@ import (
 // settingsSender keeps the changes of one process in their order on the way to the nodes.
 type settingsSender struct {
 	service *Service
-
-	sending longlock.Mutex // held while changes are sent; it is locked before mu
-
-	mu     sync.Mutex
-	unsent []config.Pair // guarded by mu; the changes of transactions, with each setting once
+	sending longlock.Mutex // held while changes are sent
 }
 
-// SendLater is Send for a transaction, which cannot wait. An error is only logged.
-func (x *settingsSender) SendLater(pairs []config.Pair) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if len(x.unsent) == 0 {
-		x.service.Background.Go(func() { x.Send(x.service.Ctx, nil) })
-	}
-	for _, p := range pairs {
-		name := ownName(p)
-		x.unsent = slices.DeleteFunc(x.unsent, func(earlier config.Pair) bool { return ownName(earlier) == name })
-		x.unsent = append(x.unsent, p)
-	}
-}
-
-// Send changes settings on all nodes, after the changes that transactions have left.
+// Send changes settings on all nodes.
 func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Error {
 	x.sending.Lock()
 	defer x.sending.Unlock()
-	x.mu.Lock()
-	earlier := x.unsent
-	x.unsent = nil
-	x.mu.Unlock()
-	if err := x.setOnNodes(ctx, earlier); err != nil {
-		x.service.Logger.Warn("the CONFIG SET of a transaction has failed", "err", err)
-	}
-	return x.setOnNodes(ctx, pairs)
-}
-
-func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *resp.Error {
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p config.Pair) bool { return config.IsTuning(p.Name) })
 	if len(pairs) == 0 {
 		return nil

@@ -64,7 +64,7 @@ func handleInfo(s *frontEnd, cmd call) {
 	view := infoView{Service: s.service, asCluster: s.conn.RedisCluster, viaProxy: s.conn.UsesProxy()}
 	withSizes := asksForKeySizes(cmd.args) && s.shared.Engine != nil && s.shared.Local.Ready()
 	ofCluster := s.conn.UsesProxy() && wantedSections(cmd.args).include(infoSection{Name: "Keyspace"})
-	if s.withinExec || (!withSizes && !ofCluster) {
+	if !withSizes && !ofCluster {
 		writeInfo(s.out, cmd.args, view, infoSections(s.service))
 		return
 	}
