@@ -68,7 +68,12 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 	report := &LastCopy{}
 	for _, path := range paths.From {
 		dir, readOnly, err := datadir.OpenCopy(o.FS, path)
-		if err != nil {
+		switch {
+		case errors.Is(err, datadir.ErrInUse):
+			return nil, fmt.Errorf("%s is %w: stop all nodes of the old cluster first", path, datadir.ErrInUse)
+		case errors.Is(err, datadir.ErrForeign):
+			return nil, fmt.Errorf("%s is not a VegaDB data directory: name the --data-dir of each node", path)
+		case err != nil:
 			return nil, err
 		}
 		defer dir.Close()
@@ -121,10 +126,10 @@ func (p LastCopyPaths) check(fs vfs.FS) error {
 		}
 	}
 	for i, path := range p.From {
-		if slices.Contains(p.From[:i], path) {
+		if slices.ContainsFunc(p.From[:i], func(other string) bool { return realPath(other) == realPath(path) }) {
 			return fmt.Errorf("%s is named twice", path)
 		}
-		if p.To != "" && isInside(p.To, path) {
+		if p.To != "" && strings.HasPrefix(realPath(p.To), realPath(path)+string(filepath.Separator)) {
 			return fmt.Errorf("%s is inside %s, which must not change: name a directory elsewhere", p.To, path)
 		}
 	}
@@ -139,10 +144,18 @@ func (p LastCopyPaths) check(fs vfs.FS) error {
 	return nil
 }
 
-func isInside(path, dir string) bool {
-	path, pathErr := filepath.Abs(path)
-	dir, dirErr := filepath.Abs(dir)
-	return pathErr == nil && dirErr == nil && strings.HasPrefix(path, dir+string(filepath.Separator))
+// realPath returns an absolute path without symbolic links, as far as the path exists.
+func realPath(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(realPath(parent), filepath.Base(path))
+	}
+	return path
 }
 
 // describe sets the fields that follow from the plan. dirs are in the order of the sources.

@@ -170,7 +170,7 @@ func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
 		}
 		for _, side := range []string{"a", "b"} {
 			d := gather(t, forks[0], forks[1], common)
-			d.wantRefusal("users and settings: a and b\n  partition ")
+			d.wantRefusal("users and settings: a and b; partition ")
 			d.paths.Prefer = []string{"c"} // it agrees with both
 			d.wantRefusal(salvage.ErrContradiction.Error())
 			d.paths.Prefer = []string{side}

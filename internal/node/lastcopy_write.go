@@ -70,7 +70,8 @@ func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 				if err := w.prepare(r, r.partitions[number]); err != nil {
 					return err
 				}
-				w.report.Keys += int64(r.partitions[number].Table.Len())
+				table := r.partitions[number].Table
+				w.report.Keys += int64(table.Len() - len(table.WithDefinitions()))
 			}
 			if w.dir == nil {
 				return nil

@@ -154,3 +154,32 @@ func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
 		recovered.Want([]any{"notify-keyspace-events", "gK"}, "CONFIG GET notify-keyspace-events")
 	})
 }
+
+func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		wantRefusal := func(text, to string, from ...string) {
+			t.Helper()
+			if _, err := recoverLastCopy(t, to, from...); err == nil || !strings.Contains(err.Error(), text) {
+				t.Errorf("recover %s to %q: %v, want %q", from, to, err, text)
+			}
+		}
+		parent := t.TempDir()
+		dir := filepath.Join(parent, "node")
+		n := vegadbtest.Start(t, onDisk(dir, ""))
+		resptest.Dial(t, n.Addr(), "FT.CREATE books SCHEMA title TEXT", "HSET book title Emma").Close()
+		wantRefusal("stop all nodes", "", dir)
+		vegadbtest.Stop(t, n)
+
+		wantRefusal("of each node", "", parent)
+		if report, err := recoverLastCopy(t, "", dir); err != nil || report.Keys != 1 {
+			t.Errorf("RecoverLastCopy = %+v, %v; want one key, without the index", report, err)
+		}
+		link := filepath.Join(parent, "link")
+		if err := os.Symlink(dir, link); err != nil {
+			t.Skip("no symbolic links:", err)
+		}
+		wantRefusal("named twice", "", dir, link)
+		wantRefusal("must not change", filepath.Join(link, "new"), dir)
+	})
+}

@@ -54,7 +54,7 @@ Choose a side with --prefer.`,
 			found, err := node.RecoverLastCopy(context.Background(),
 				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}}, paths)
 			if errors.Is(err, salvage.ErrContradiction) {
-				return fmt.Errorf("%w\nNothing was written. Add --prefer DIR to keep one side and give up the other. "+
+				return fmt.Errorf("%w. Nothing was written. Add --prefer DIR to keep one side and give up the other. "+
 					"To compare them first, recover each to a directory of its own", err)
 			}
 			if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -37,23 +38,23 @@ func Choose(founding int, dirs []*Directory, prefer []string) (*Plan, error) {
 			metas = append(metas, d.Meta)
 		}
 	}
-	conflicts := ""
+	var conflicts []string
 	valid, rivals := consistent(metas, prefer)
 	if rivals != "" {
-		conflicts += "\n  users and settings: " + rivals
+		conflicts = append(conflicts, "users and settings: "+rivals)
 	}
 	p := &Plan{Layout: layout, Meta: choose(0, valid, metas), Commits: map[txn.ID]bool{}}
 	for number := range layout {
 		all := slices.DeleteFunc(slices.Clone(copies), func(c *Copy) bool { return !layout.covers(c, number) })
 		valid, rivals := consistent(all, prefer)
 		if rivals != "" {
-			conflicts += fmt.Sprintf("\n  partition %d: %s", number, rivals)
+			conflicts = append(conflicts, fmt.Sprintf("partition %d: %s", number, rivals))
 		}
 		p.Partitions = append(p.Partitions, choose(number, valid, all))
 		trusted = append(trusted, valid...)
 	}
-	if conflicts != "" {
-		return nil, fmt.Errorf("%w:%s", ErrContradiction, conflicts)
+	if len(conflicts) > 0 {
+		return nil, fmt.Errorf("%w (%s)", ErrContradiction, strings.Join(conflicts, "; "))
 	}
 	for _, c := range p.Partitions {
 		if c.Copy != nil && !c.Pending.IsZero() {
