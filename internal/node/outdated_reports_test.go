@@ -5,14 +5,17 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -162,6 +165,42 @@ func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 				c.wantAllEqual(c.verify())
 			})
 		}
+	}
+}
+
+// The writes reach the node while they are uncommitted, but it can apply them only after the fault.
+func TestReturningReplica_PausesBeforeWritesThatWereQueuedForIt(t *testing.T) {
+	t.Parallel()
+	freeze := func(c unequalCluster) (end func()) {
+		thawed := make(chan struct{})
+		c.nodes[smallNode].loop.Do(func() { <-thawed })
+		return func() { close(thawed) }
+	}
+	for name, fault := range map[string]struct {
+		begin        func(unequalCluster) (end func())
+		keysPerEntry int
+	}{
+		"hung disk":   {func(c unequalCluster) func() { return c.hooks[smallNode].hangLog() }, 10},
+		"frozen node": {freeze, 100},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			c := startUnequal(t)
+			key := c.keyOf(slices.IndexFunc(c.nodes[0].set.Present(), (*partition.Partition).Leads))
+			var writes []string
+			for i := range tooManyFillers {
+				writes = append(writes, fmt.Sprintf("setrange {%s}%d %d x", key, i, fillerBytes))
+			}
+			end := sync.OnceFunc(fault.begin(c))
+			defer end()
+			for entry := range slices.Chunk(writes, fault.keysPerEntry) {
+				c.cache.write(key, entry...)
+			}
+			time.Sleep(3 * time.Second)
+			end()
+			time.Sleep(10 * time.Second)
+			c.wantPaused()
+			c.wantWritesInAllPartitions()
+		})
 	}
 }
 

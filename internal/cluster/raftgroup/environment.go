@@ -23,8 +23,9 @@ type Environment struct {
 	// Snapshots may be nil only if every replica keeps its whole log in memory, as a Member does.
 	Snapshots Snapshots
 	// AdmitEntries returns how many of a leader's entries a follower has memory for. commit is the leader's
-	// commit index. The leader sends the other entries again. It is not called for the meta group.
-	AdmitEntries func(group uint32, entries []*raftpb.Entry, commit uint64) int
+	// commit index, which may be outdated if the message was delayed. The leader sends the other entries again.
+	// It is not called for the meta group.
+	AdmitEntries func(group uint32, entries []*raftpb.Entry, commit uint64, delayed bool) int
 }
 
 // Log is the write-ahead log that all groups of a node share. It is a *wal.Log, except in tests. Open it with

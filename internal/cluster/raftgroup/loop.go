@@ -46,6 +46,8 @@ type Loop struct {
 
 	published time.Time // of stats
 	stats     atomic.Pointer[stats.Raft]
+
+	arrivals map[ring.NodeID]*arrivals // see stuck.go
 }
 
 // NewLoop returns a loop without groups. Add the recovered ones to its Host, and call Run. Requests wait in
@@ -60,6 +62,7 @@ func NewLoop(o Options) *Loop {
 	l.o = &l.host.o
 	l.reserve = LogReserve(o.SegmentBytes, o.Partitions)
 	l.pause = l.sleep
+	l.arrivals = map[ring.NodeID]*arrivals{}
 	l.wait = newDiskWait(l.o, l.refuseRequests)
 	l.groupCommit.threshold = l.o.GroupCommitFrom
 

@@ -168,6 +168,7 @@ func (in *Inbox) Receive(from ring.NodeID, frame []byte) {
 // receive passes the messages of a frame to the host.
 func (l *Loop) receive(f Frame) {
 	observeReceive(f)
+	l.recordArrival(f.From)
 	err := DecodeMessages(f.Data, func(m *Message) {
 		if l.mustDrop(m) {
 			return
@@ -175,7 +176,7 @@ func (l *Loop) receive(f Frame) {
 		if m.Round == nil && l.host.replicas[m.Group] == nil {
 			l.env.Supervisor.UnknownGroup(m)
 		}
-		if l.limitAppend(m) {
+		if l.limitAppend(f.From, m) {
 			l.host.Receive(f.From, m)
 		}
 	})

@@ -114,6 +114,32 @@ func (r *replica) shortenProbe(m *raftpb.Message) {
 	}
 }
 
+// delayedAfterMs is the silence after which a leader's next messages may have waited in a queue, for example
+// because this process was frozen.
+const delayedAfterMs = 500
+
+// arrivals describes the frames of one peer.
+type arrivals struct {
+	lastAt int64
+	// delayed has each group's term at the end of the last silence, until the group's next append. An append
+	// of a later term is from a new leader, which had no reason to send anything before.
+	delayed map[uint32]uint64
+}
+
+// recordArrival is called for each frame.
+func (l *Loop) recordArrival(from ring.NodeID) {
+	a := l.arrivals[from]
+	if a == nil {
+		a = &arrivals{delayed: map[uint32]uint64{}}
+		l.arrivals[from] = a
+	} else if l.host.now-a.lastAt >= delayedAfterMs {
+		for _, r := range l.host.order {
+			a.delayed[r.group] = r.term
+		}
+	}
+	a.lastAt = l.host.now
+}
+
 // answerRefusalMs is how often a follower answers an append that it refuses again and again.
 const answerRefusalMs = 10_000
 
@@ -129,7 +155,7 @@ type refusedAppend struct {
 // An append without entries is still useful. The answer shows the leader up to which index both logs are
 // the same, so the committed entries up to there can be applied here, and the log can be truncated. But
 // each answer makes the leader send a full window of entries, so the follower rarely repeats it.
-func (l *Loop) limitAppend(m *Message) bool {
+func (l *Loop) limitAppend(from ring.NodeID, m *Message) bool {
 	if m.Group == MetaGroup || m.Raft.GetType() != raftpb.MsgApp || len(m.Raft.Entries) == 0 {
 		return true
 	}
@@ -138,7 +164,10 @@ func (l *Loop) limitAppend(m *Message) bool {
 		return true
 	}
 	if admit := l.env.AdmitEntries; admit != nil {
-		m.Raft.Entries = m.Raft.Entries[:admit(m.Group, m.Raft.Entries, m.Raft.GetCommit())]
+		terms := l.arrivals[from].delayed
+		delayed := terms[m.Group] == m.Raft.GetTerm()
+		delete(terms, m.Group)
+		m.Raft.Entries = m.Raft.Entries[:admit(m.Group, m.Raft.Entries, m.Raft.GetCommit(), delayed)]
 	}
 	l.limitEntries(m)
 	if len(m.Raft.Entries) > 0 {

@@ -58,13 +58,21 @@ func (in *Intake) AdmitCommitted(growth int64) error {
 // Reserve counts bytes as used until a call with the negative number.
 func (in *Intake) Reserve(bytes int64) { in.reserved.Add(bytes) }
 
-// AdmitUncommitted decides about a new write that adds data, and returns nil or ErrNoRoom. Its leader has
-// already considered this node's memory, unless the node is outdated.
+// AdmitUncommitted decides about a new write that adds data, with the results of AdmitCommitted. Its leader
+// has already considered this node's memory, unless the node is outdated.
 //
 // Even an outdated node takes another eighth, for the writes that were in flight. If a majority refused one
 // of them, it would block the deletions behind it in the log.
-func (in *Intake) AdmitUncommitted() error {
-	bound := max(in.outdatedAt.Load(), Ceiling(in.usage.Limit()))
+//
+// applyLags means that the replica has committed entries left to apply, for example because its disk hangs. The
+// node's reports do not show their data, so new writes wait if there is a lot of it.
+func (in *Intake) AdmitUncommitted(applyLags bool) error {
+	limit := in.usage.Limit()
+	room := Ceiling(limit) - min(in.usage.Data(), limit)
+	if in.Limited() && applyLags && in.reserved.Load() > room {
+		return errReserved
+	}
+	bound := max(in.outdatedAt.Load(), Ceiling(limit))
 	if in.Limited() && in.Outdated() && in.usage.Data() > bound+bound/8 {
 		return in.refuse()
 	}

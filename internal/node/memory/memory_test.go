@@ -229,11 +229,11 @@ func TestIntake_TakesTheWritesInFlightEvenWhilePaused(t *testing.T) {
 	if flags := n.Flags(); flags != 0 {
 		t.Errorf("an outdated node reports the flags %b, want none", flags)
 	}
-	if err := n.Intake.AdmitUncommitted(); err != nil {
+	if err := n.Intake.AdmitUncommitted(false); err != nil {
 		t.Errorf("AdmitUncommitted = %v right after the pause, want nil", err)
 	}
 	n.fill("more", 2*testLimit*5/4)
-	if err := n.Intake.AdmitUncommitted(); err != ErrNoRoom {
+	if err := n.Intake.AdmitUncommitted(false); err != ErrNoRoom {
 		t.Errorf("AdmitUncommitted = %v after another quarter, want ErrNoRoom", err)
 	}
 }

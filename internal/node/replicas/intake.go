@@ -8,45 +8,75 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// backlog is the memory that is reserved for the committed entries of one group, until they are applied.
+// backlog is the memory that is reserved for some entries of one group, until they are applied.
 type backlog struct {
 	bytes int64
 	upTo  uint64 // index of the last entry
 }
 
 // AdmitEntries implements that function of raftgroup.Environment, by the rules of memory.Intake.
-func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit uint64) int {
+func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit uint64, delayed bool) int {
 	intake := s.Partitions.Limiter.Intake
-	catchingUp := entries[0].GetIndex() <= commit
-	if !intake.Limited() || (!catchingUp && !intake.Outdated()) {
+	if !intake.Limited() {
 		return len(entries)
 	}
+	if delayed {
+		// The entries may look new, although the others have committed them without regard to this node. Raft
+		// now rejects the appends behind this one too, and the leader repeats all with its current commit index.
+		return 0
+	}
 	st, _ := s.Loop.Host().Status(group)
+	catchingUp := entries[0].GetIndex() <= commit
+	applyLags := st.Applied < st.Commit
+	if !catchingUp && !applyLags && !intake.Outdated() {
+		return len(entries)
+	}
 	p := s.Partitions.OfGroup(group)
 	for i, e := range entries {
 		isWrite := e.GetType() == raftpb.EntryNormal && len(e.Data) > 0
 		if !isWrite || e.GetIndex() <= st.Commit {
 			continue
 		}
+		committed := e.GetIndex() <= commit
+		if committed && p.Stalled() {
+			return i // its growth is unknown until the table can be read
+		}
 		growth := s.estimate(p, e.Data)
-		if e.GetIndex() > commit {
-			if growth.Adds && intake.AdmitUncommitted() != nil {
-				return i
-			}
+		if !growth.Adds {
 			continue
 		}
-		if growth.Adds && intake.AdmitCommitted(growth.Least) != nil {
+		var err error
+		if committed {
+			err = intake.AdmitCommitted(growth.Least)
+		} else {
+			err = intake.AdmitUncommitted(applyLags)
+		}
+		if err != nil {
 			return i
 		}
 		// A computed result is usually no larger than its sources. The factor is for the table's overhead.
 		likely := 2 * max(int64(len(e.Data)), growth.Least, growth.Computed/command.StoreFactor)
-		intake.Reserve(likely)
-		if s.backlogs == nil {
-			s.backlogs = map[uint32]backlog{}
-		}
-		s.backlogs[group] = backlog{s.backlogs[group].bytes + likely, e.GetIndex()}
+		s.reserve(group, backlog{likely, e.GetIndex()})
 	}
 	return len(entries)
+}
+
+// maxBacklogs limits the reservations of one group. Further entries share the last one.
+const maxBacklogs = 256
+
+func (s *Supervisor) reserve(group uint32, b backlog) {
+	s.Partitions.Limiter.Intake.Reserve(b.bytes)
+	if s.backlogs == nil {
+		s.backlogs = map[uint32][]backlog{}
+	}
+	queue := s.backlogs[group]
+	if len(queue) < maxBacklogs {
+		s.backlogs[group] = append(queue, b)
+		return
+	}
+	last := &queue[len(queue)-1]
+	last.bytes += b.bytes
+	last.upTo = b.upTo
 }
 
 // estimate returns what the writes in a log entry would add to a partition.
@@ -74,9 +104,15 @@ func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command
 
 // releaseBacklogs ends the reservations for entries that are applied, or that Raft has rejected.
 func (s *Supervisor) releaseBacklogs() {
-	for group, b := range s.backlogs {
-		if st, here := s.Loop.Host().Status(group); !here || st.Halted || st.Applied >= min(b.upTo, st.Commit) {
-			s.Partitions.Limiter.Intake.Reserve(-b.bytes)
+	for group, queue := range s.backlogs {
+		st, here := s.Loop.Host().Status(group)
+		stopped := !here || st.Halted
+		for len(queue) > 0 && (stopped || st.Applied >= min(queue[0].upTo, st.Commit)) {
+			s.Partitions.Limiter.Intake.Reserve(-queue[0].bytes)
+			queue = queue[1:]
+		}
+		s.backlogs[group] = queue
+		if len(queue) == 0 {
 			delete(s.backlogs, group)
 		}
 	}

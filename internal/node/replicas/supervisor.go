@@ -61,9 +61,9 @@ type Supervisor struct {
 	// Fatal reports an error after which the process must end.
 	Fatal func(doing string, err error)
 
-	backlogs  map[uint32]backlog // by group
-	view      *meta.State        // at the last pass
-	splitting bool               // view has a split that has not happened yet
+	backlogs  map[uint32][]backlog // by group, in the order of the log
+	view      *meta.State          // at the last pass
+	splitting bool                 // view has a split that has not happened yet
 }
 
 // Wake asks for a pass over the groups soon, for example because the meta state has changed.
