@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -202,6 +204,26 @@ func TestReturningReplica_PausesBeforeWritesThatWereQueuedForIt(t *testing.T) {
 			c.wantWritesInAllPartitions()
 		})
 	}
+}
+
+func TestReturningReplica_TakesNoEntryOfUnknownSizeDuringALongOne(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Never)
+		c.settled(3)
+		key := c.keyOf(0)
+		n, _, release := c.beginLongEntry(key)
+		defer release()
+		n.set.Limiter.Usage.SetLimit(smallLimit)
+
+		index := uint64(1000)
+		tooLarge := &raftpb.Entry{Index: &index, Data: callEntry(t, fmt.Sprintf("setrange %s %d x", key, 2*smallLimit))}
+		n.loop.DoAndWait(func() {
+			if n.supervisor.AdmitEntries(partition.GroupID(0), []*raftpb.Entry{tooLarge}, index, false) != 0 {
+				t.Error("the replica takes an entry that adds twice its limit")
+			}
+		})
+	})
 }
 
 // wantPaused checks that the small node stays near its limit, says so, and gets no useless snapshots.

@@ -37,13 +37,13 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 		if !isWrite || e.GetIndex() <= st.Commit {
 			continue
 		}
-		committed := e.GetIndex() <= commit
-		if committed && p.Stalled() {
-			return i // its growth is unknown until the table can be read
-		}
-		growth := s.estimate(p, e.Data)
+		growth, sized := s.estimate(p, e.Data)
 		if !growth.Adds {
 			continue
+		}
+		committed := e.GetIndex() <= commit
+		if committed && !sized {
+			return i
 		}
 		var err error
 		if committed {
@@ -79,19 +79,22 @@ func (s *Supervisor) reserve(group uint32, b backlog) {
 	last.upTo = b.upTo
 }
 
-// estimate returns what the writes in a log entry would add to a partition.
-func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command.Growth) {
+// estimate returns what the writes in a log entry would add to a partition. While the partition applies a
+// long entry, sized is false, and only sum.Adds is valid.
+func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command.Growth, sized bool) {
 	if encoded, ok := command.TransactionOf(entry); ok {
 		message, _ := txn.Decode(encoded) // applying the entry reports an error
 		prepare, ok := message.(*txn.Prepare)
 		if !ok {
-			return sum
+			return sum, true
 		}
 		entry = prepare.Body
 	}
+	sized = true
 	for write := range command.Members(entry) {
 		if p.Stalled() { // reading the table would block the loop
 			sum.Adds = sum.Adds || s.Partitions.Commands.Grows(write)
+			sized = false
 			continue
 		}
 		g := s.Estimator.Estimate(p.Table, write, 0)
@@ -99,7 +102,7 @@ func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command
 		sum.Least += g.Least
 		sum.Computed += g.Computed
 	}
-	return sum
+	return sum, sized
 }
 
 // releaseBacklogs ends the reservations for entries that are applied, or that Raft has rejected.
