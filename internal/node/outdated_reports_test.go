@@ -60,9 +60,25 @@ func (c unequalCluster) onFillers(count int, format string) {
 func (c unequalCluster) deleteFillers(count int) {
 	c.t.Helper()
 	for i := range count {
-		entry := command.AppendDelete(command.Begin(nil), []byte(fillerKey(i)), command.DeleteOp{})
-		suite.EventuallySucceeds(c.t, func() error { return c.cache.try(fillerKey(i), entry) })
+		c.deleteKey(fillerKey(i))
 	}
+}
+
+func (c unequalCluster) deleteKey(key string) {
+	c.t.Helper()
+	entry := command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{})
+	suite.EventuallySucceeds(c.t, func() error { return c.cache.try(key, entry) })
+}
+
+// followedKey returns a key of a partition that the small node does not lead.
+func (c unequalCluster) followedKey() string {
+	for number, p := range c.nodes[smallNode].set.Present() {
+		if !p.Leads() {
+			return c.keyOf(number)
+		}
+	}
+	c.t.Fatal("the small node leads all partitions")
+	return ""
 }
 
 var setFiller = "set %s " + strings.Repeat("x", fillerBytes)
@@ -106,8 +122,9 @@ func TestOutdatedReport_StopsNoWrites(t *testing.T) {
 					t.Fatal("the cluster ignores the limit of a healthy follower")
 				}
 			}
+			key := c.followedKey()
 			inject(c)
-			c.deleteFillers(1)
+			c.deleteKey(key) // so that the small node falls behind
 			time.Sleep(8 * time.Second)
 			c.wantWritesInAllPartitions()
 		})
@@ -187,7 +204,7 @@ func TestReturningReplica_PausesBeforeWritesThatWereQueuedForIt(t *testing.T) {
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			c := startUnequal(t)
-			key := c.keyOf(slices.IndexFunc(c.nodes[0].set.Present(), (*partition.Partition).Leads))
+			key := c.followedKey()
 			var writes []string
 			for i := range tooManyFillers {
 				writes = append(writes, fmt.Sprintf("setrange {%s}%d %d x", key, i, fillerBytes))
