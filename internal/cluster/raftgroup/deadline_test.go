@@ -78,3 +78,29 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 		})
 	}
 }
+
+// answerCounter is a Waiter that counts its answers.
+type answerCounter int
+
+func (c *answerCounter) Done()        { *c++ }
+func (c *answerCounter) Failed(error) { *c++ }
+
+func TestDeadline_ReadGetsOneAnswerIfACallWaitsForTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &surroundings{quietLog: true}
+		loop, _ := drive(t, w, 1, Options{Policy: wal.EverySec})
+		takeTurnsUntilItLeads(t, w, loop)
+		release := make(chan struct{})
+		loop.log = hangingLog{w, "Prepare", release}
+		time.AfterFunc(StallTimeout+time.Second, func() { close(release) })
+
+		var waiting, completed answerCounter
+		loop.Read(Read{Group: 1, Waiter: &waiting})
+		loop.Read(Read{Group: 1, At: 1, Waiter: &completed})
+		loop.Do(func() { _ = loop.prepare(1, 1) }) // as for a proposal of the meta group
+		w.turn(t, loop)
+		if waiting != 1 || completed != 1 {
+			t.Errorf("the reads have got %d and %d answers, want one each", waiting, completed)
+		}
+	})
+}
