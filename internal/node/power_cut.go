@@ -21,14 +21,20 @@ type powerRecord struct {
 // log is durable by now, and the Raft loop is not running yet.
 func (r *recovery) checkPowerCut() {
 	n := r.Node
-	var last powerRecord
+	var last *powerRecord
 	if err := n.dir.Load(datadir.PowerFile, &last); err != nil {
 		n.logger.Warn("cannot read how the last process has ended, so the node assumes a power cut", "err", err)
-		last = powerRecord{Unsynced: true}
+		last = &powerRecord{Unsynced: true}
 	}
-	n.power = powerRecord{n.opts.Durability != wal.Always, n.dir.CacheID(), last.LostTerms}
+	n.power = powerRecord{Unsynced: n.opts.Durability != wal.Always, CacheID: n.dir.CacheID()}
+	// Release 0.2.0 has left no record. To assume a cut would slow down every upgrade, so that counts as a crash.
+	unrecorded := last == nil
+	if unrecorded {
+		last = new(n.power)
+	}
+	n.power.LostTerms = last.LostTerms
 	terms := r.partitionTerms()
-	cacheSurvived := last.CacheID != "" && last.CacheID == n.power.CacheID
+	cacheSurvived := unrecorded || (last.CacheID != "" && last.CacheID == n.power.CacheID)
 	if last.Unsynced && !cacheSurvived {
 		n.notePowerCut(terms)
 	}

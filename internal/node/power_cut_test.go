@@ -116,3 +116,27 @@ func TestPowerCut_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
 		c.holdEverywhere(map[string]string{"old": "kept"})
 	})
 }
+
+// Release 0.2.0 writes no datadir.PowerFile, and cannot start after such a cut.
+func TestPowerCut_BeforeAnUpgradeIsNoticedByTheLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Never)
+		c.settled(3)
+		time.Sleep(10 * time.Second) // elections and the meta group would sync the write
+		leader, _ := c.nodes[0].leaders.Get(1)
+		follower := (slices.Index(c.ids, leader) + 1) % 3
+		key := c.keyOf(0)
+		c.put(key, "acknowledged")
+		c.holdEverywhere(map[string]string{key: "acknowledged"})
+		disk := c.disks[follower].CrashClone(nil)
+		c.stop(follower)
+		if err := disk.Remove("data/" + datadir.PowerFile); err != nil {
+			t.Fatal(err)
+		}
+		c.setDisk(follower, disk)
+		c.start(follower)
+		c.settled(3)
+		c.holdEverywhere(map[string]string{key: "acknowledged"})
+	})
+}
