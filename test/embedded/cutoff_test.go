@@ -90,7 +90,7 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	clients["EXEC"].Send("EXEC")
 	for _, command := range []string{
 		"GET a", "GET b", "SET a 2", "SET b 2", "MSET a 2 b 2", "MGET a b", "BRPOP jobs 1", "DBSIZE", "SCAN 0",
-		`EVAL "return redis.call('incr', KEYS[1])" 1 b`, `SCRIPT LOAD "return 1"`,
+		`EVAL "return redis.call('incr', KEYS[1])" 1 b`, `SCRIPT LOAD "return 1"`, "PUBSUB NUMSUB news",
 	} {
 		c := resptest.Dial(t, address)
 		c.SendAll("PING", command, "NO-SUCH-COMMAND", "PING")
@@ -140,6 +140,7 @@ func TestCutOff_NodeIsUnreadyAndMakesItsClientsMoveOn(t *testing.T) {
 				resptest.Dial(t, addrOf(sick), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")
 				idle.Want("1", "GET b")
 				idle.Want("-WRONGTYPE...", "LLEN b")
+				idle.Want("-NOQUORUM 1 usable...", "SENTINEL CKQUORUM mymaster")
 				idle.Want(resptest.Contains("cut off"), "INFO")
 				idle.Want("-CLUSTERDOWN...", "ACL SETUSER someone")
 
@@ -203,6 +204,13 @@ func TestReady_OneWorkingPartitionIsEnoughWithoutTheMetaGroup(t *testing.T) {
 		c.Want("-CLUSTERDOWN...", "SET a 1")
 		c.Want("+OK", "SET b 1")
 		c.Want("-NOSCRIPT...", "EVALSHA", strings.Repeat("0", 40), 1, "b")
+
+		m.kill(survivor)
+		if err := m.launch(survivor); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		wantUnready(t, m.nodes[survivor].State(), "needs a majority of the meta group")
 	})
 }
 

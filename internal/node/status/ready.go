@@ -70,6 +70,9 @@ func (c *Collector) WhyNotReady() string {
 	if view := k.Meta.View(); len(view.Members) == 1 && view.Forming() == 0 {
 		return ""
 	}
+	if !k.HearsMetaLeader() {
+		return "this node needs a majority of the meta group to finish its start: are the other nodes running?"
+	}
 	return "this node is checking whether its replicas are current"
 }
 

@@ -309,11 +309,14 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	case confirmed == 0: // for example, a syntax error
 		return arrived, errorOfReply(arrived[0])
 	case len(problems) > 0:
-		return arrived, resp.Errf("only %d of %d servers have confirmed the command: %s",
-			confirmed, recipients, strings.Join(problems, "; "))
+		return arrived, resp.Errf("only %d of %d %s: %s",
+			confirmed, recipients, confirmedWords, strings.Join(problems, "; "))
 	}
 	return arrived, nil
 }
+
+// confirmedWords identify the error of a command that has not reached all servers.
+const confirmedWords = "servers have confirmed the command"
 
 // commandRequest wraps a command for other nodes, which then reply in this version of RESP.
 func commandRequest(proto int, args [][]byte) *wire.Request {

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -56,7 +57,10 @@ func (s *frontEnd) closeIfCutOff(spec *command.Spec, start int) {
 	if isLogin || isOwnTool || isForAdmins {
 		return // an operator needs the reason
 	}
-	if s.shared.ProofAge() > suspectAfter && wire.ReportsOutage(string(reply)) {
+	if s.shared.ProofAge() <= suspectAfter {
+		return
+	}
+	if text := string(reply); wire.ReportsOutage(text) || strings.Contains(text, confirmedWords) {
 		s.closeAsCutOff()
 	}
 }

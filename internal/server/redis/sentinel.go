@@ -188,8 +188,9 @@ func handleSentinels(s *frontEnd, _ call) {
 func handleCheckQuorum(s *frontEnd, _ call) {
 	others := sentinels(s)
 	usable := 1
+	cutOff := s.service.isCutOff() // the states of the others are then outdated
 	for _, n := range others {
-		usable += boolToInt(n.State != wire.StateDown)
+		usable += boolToInt(n.State != wire.StateDown && !cutOff)
 	}
 	if usable <= (len(others)+1)/2 {
 		s.out.Errorf("NOQUORUM",
