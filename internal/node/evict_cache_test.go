@@ -151,7 +151,10 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	if keys := n.Keys(); keys < cacheLimit/7000 {
 		t.Errorf("%d keys are left", keys)
 	}
-	// The open snapshot keeps evicted values in memory, so writes are refused as busy until it has been read.
+	c.churn(n, "hset", "newer", 800)
+	backup := n.set.Partitions()[0].Table.NewView() // one view of so small a cache stays within the allowance
+	defer backup.Close()
+	// The open views keep evicted values in memory, so writes are refused as busy until one has been read.
 	var err error
 	for i := 0; !errors.Is(err, wal.ErrBusy) || n.set.Limiter.Usage.Used() < 2*cacheLimit; i++ {
 		key := fmt.Sprint("more", i)

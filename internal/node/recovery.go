@@ -7,6 +7,7 @@ import (
 	"runtime"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -29,6 +30,17 @@ type recovery struct {
 
 func (n *Node) newRecovery() *recovery { return &recovery{Node: n, partitions: n.set.Partitions()} }
 
+// workers returns the number of goroutines that load data. Each has a few MiB of buffers, so a small node does not use
+// all CPUs of a large machine.
+func (r *recovery) workers() int {
+	const limitPerWorker = 64 << 20
+	workers := int64(runtime.GOMAXPROCS(0))
+	if limit := r.set.Memory.Limit(); limit > 0 {
+		workers = min(workers, max(limit/limitPerWorker, 2))
+	}
+	return int(workers)
+}
+
 // loadSnapshots loads the snapshots of all groups: first the meta group, then the partitions.
 func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	r.progress.begin("snapshots")
@@ -40,7 +52,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 		return err
 	}
 	r.loaded, err = snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
-		Workers: runtime.GOMAXPROCS(0), ConcurrentSinks: true,
+		Workers: r.workers(), ConcurrentSinks: true,
 		Cluster: r.dir.Cluster, Partitions: uint32(r.dir.Partitions),
 		Open:     r.openForLoad,
 		Progress: r.progress.set,
@@ -110,7 +122,7 @@ func (r *recovery) prepareGroups() {
 		p := r.partitions[group-1]
 		g.Apply = p.Replay
 		g.Reset = func() {
-			p.Reset()
+			p.Locked(func(*statemachine.Group) { p.Reset() })
 			r.files.SetNewest(group, 0)
 		}
 	}
@@ -128,7 +140,7 @@ func (r *recovery) alone() bool {
 func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() error) (*wal.Log, error) {
 	const recordOverhead = 32 // the approximate size of a record without its payload
 	r.prepareGroups()
-	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, runtime.GOMAXPROCS(0))
+	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, r.workers())
 	o.FS = r.opts.FS
 	o.Dir = r.dir.LogDir()
 	log, err := wal.Open(o, func(rec wal.Record) error {

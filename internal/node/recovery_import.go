@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"runtime"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -33,6 +32,7 @@ func (r *recovery) importData(ctx context.Context) error {
 		Slots:         r.set.Slots().Load(),
 		Memory:        r.set.Limiter.Usage,
 		NewTable:      func(number, keys int) *store.Table { return r.partitions[number].ReplaceTable(keys) },
+		Workers:       r.workers(),
 		Now:           now,
 		MaxValueBytes: r.opts.MaxValueBytes,
 		Progress:      r.progress.set,
@@ -71,7 +71,7 @@ func (r *recovery) saveImported(ctx context.Context) error {
 	}
 	r.progress.begin("snapshots")
 	// With two writers for each CPU, some snapshots are compressed while others wait for the disk.
-	return timeutil.Parallel(ctx, r.dir.Partitions, 2*runtime.GOMAXPROCS(0), func(ctx context.Context, i int) error {
+	return timeutil.Parallel(ctx, r.dir.Partitions, 2*r.workers(), func(ctx context.Context, i int) error {
 		p := r.partitions[i]
 		p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
 		return r.files.WriteImported(ctx, p, &r.loaded[partition.GroupID(i)])

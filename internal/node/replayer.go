@@ -22,6 +22,7 @@ import (
 type replayer struct {
 	groups  []*datadir.GroupRecovery // index: group number
 	workers []*replayWorker
+	passed  int // bytes of records since the last drainAll
 	wg      sync.WaitGroup
 	failed  atomic.Pointer[error]
 
@@ -52,6 +53,9 @@ type replayWorker struct {
 const (
 	replayBatchBytes = 256 << 10
 	replayBatches    = 4 // per worker
+	// replaySkewBytes limits how far the workers drift apart in the log. Otherwise one partition could be filled
+	// while the FLUSHDB that made room for it still waits in the batch of another.
+	replaySkewBytes = 8 << 20
 )
 
 func newReplayer(
@@ -123,6 +127,10 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	if rec.Type == raftgroup.RecordFork && rec.Group > 0 {
 		return r.addFork(rec)
 	}
+	r.passed += len(rec.Payload)
+	if r.passed > replaySkewBytes {
+		r.drainAll()
+	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
 	ops := statemachine.Sideloads(rec)
 	if len(rec.Payload) > replayBatchBytes || ops != nil {
@@ -159,19 +167,24 @@ func (r *replayer) addSideloads(rec *wal.Record, joined []changelog.Member, ops 
 // addFork adds the first record of a partition that was split off. If the partition has no snapshot, it
 // gets its first data from its parent, whose records before this one end with the split.
 func (r *replayer) addFork(rec *wal.Record) error {
-	for _, w := range r.workers {
-		w.drain()
-	}
+	r.drainAll()
 	if err := r.err(); err != nil {
 		return err
 	}
 	g := r.groups[rec.Group]
 	q := r.partitions[rec.Group-1]
 	origin, err := raftgroup.DecodeOrigin(rec)
-	if err != nil || !g.NeedsParent(rec) {
+	if err != nil {
 		return g.Add(rec)
 	}
 	f := r.forkOf(origin, q)
+	if !g.NeedsParent(rec) {
+		if f != nil && q.State().Index > 0 { // the child has started and has a snapshot, so it needs no view
+			f.Restored = true
+			f.View.Close() // it would keep the old value of every key that the rest of the log changes
+		}
+		return g.Add(rec)
+	}
 	if f == nil { // the parent is damaged, or a later record removes this replica
 		g.SetMissingParent(origin)
 		if g.Damage == nil {
@@ -202,6 +215,17 @@ func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork
 		}
 	}
 	return nil
+}
+
+// drainAll waits until all workers have applied everything.
+func (r *replayer) drainAll() {
+	for _, w := range r.workers {
+		w.send()
+	}
+	for _, w := range r.workers {
+		w.pending.Wait()
+	}
+	r.passed = 0
 }
 
 // send passes the current batch to the worker, and waits for a free one.

@@ -127,6 +127,8 @@ type Memory interface {
 	ChargeTo(b *budget.Budget)
 	// FreeReplies lets the node drop old replies. It reports whether that frees memory within seconds.
 	FreeReplies() bool
+	// Compact returns the free memory of all tables to the operating system. It may take seconds.
+	Compact()
 	// SetMemoryLimit changes the setting memory-limit, in bytes.
 	SetMemoryLimit(bytes int64)
 	// SetEviction changes the policy; see the setting eviction.

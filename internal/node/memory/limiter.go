@@ -245,3 +245,13 @@ func (l *Limiter) Maintain(ctx context.Context) {
 		}
 	}
 }
+
+// Compact returns the free memory of all tables to the system. During recovery, it does nothing.
+func (l *Limiter) Compact() {
+	if !l.tables.Ready() {
+		return
+	}
+	for _, table := range l.tables.Tables() {
+		table.Compact()
+	}
+}

@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The methods of this file take no lock. They are for recovery, to which the partitions belong until
-// Set.SetReady publishes them.
+// The methods of this file are for recovery, to which the partitions belong until Set.SetReady publishes
+// them. Only Replay takes locks.
 
 // RecoveredSplits are the splits that recovery has found in the log. They continue when the Raft groups run.
 type RecoveredSplits struct {
@@ -43,8 +43,17 @@ func (p *Partition) Reset() {
 	p.batch.update(p.group)
 }
 
-// Replay applies a committed entry of any type.
-func (p *Partition) Replay(e raftgroup.Entry) (err error) {
+// Replay applies a committed entry of any type. Different partitions may be replayed in parallel. Now and then
+// it locks and sweeps each of them, so meanwhile Reset must be called inside Locked.
+func (p *Partition) Replay(e raftgroup.Entry) error {
+	err := p.replay(e)
+	p.set.replayUpkeep.runIfDue(p.set)
+	return err
+}
+
+func (p *Partition) replay(e raftgroup.Entry) (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	var conf *raftgroup.Configuration
 	switch e.Type {
 	case raftgroup.RecordEntry:

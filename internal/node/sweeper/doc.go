@@ -6,7 +6,8 @@
 //
 // Ten times a second, a round visits the replicas on this node, until its time budget is used up. The next round
 // resumes where it stopped. Partitions with expired keys get the rest of the budget, and up to a quarter of a
-// processor if many keys have expired or memory is full. A visit frees the memory of expired keys on any replica.
+// processor if many keys have expired, fields of hashes have expired, a table has compaction debt
+// (store.Table.CompactStep), or memory is full. A visit frees the memory of expired keys on any replica.
 // What must be the same on all replicas is done by the leader, with ordinary writes:
 //
 //   - it advances the log time if keys wait for that, because no client writes

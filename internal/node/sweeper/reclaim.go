@@ -53,6 +53,7 @@ func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
 			continue
 		}
 		s.Sweep(p, began)
+		s.sweepFields(p)
 		// The first lap has started in the middle of the table.
 		if state := &s.states[p.Number]; min(state.keyLaps, state.fieldLaps) < 2 {
 			unfinished = append(unfinished, p)

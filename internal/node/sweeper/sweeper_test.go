@@ -73,7 +73,7 @@ func (b *sweepBench) putExpiring() {
 func (b *sweepBench) sweepAfter(d time.Duration) (entries uint64) {
 	b.now = b.now.Add(d)
 	before := b.p.State().Index
-	b.Sweep(b.p, b.now)
+	b.sweepEach(b.set.Present(), b.now)
 	return b.p.State().Index - before
 }
 
@@ -113,19 +113,42 @@ func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	}
 }
 
-// Without reads, a round finds only one hash.
-func TestSweeper_RemovesAnExpiredFieldThatWasRead(t *testing.T) {
+// round lets time pass, and does all the work of a round.
+func (b *sweepBench) round() {
+	b.now = b.now.Add(sweepEvery)
+	b.catchUp(b.sweepEach(b.set.Present(), b.now), b.now)
+}
+
+func TestSweeper_RemovesExpiredHashesAmongManyKeysInOneRound(t *testing.T) {
 	b := newSweepBench(t)
-	const hashes = 50
-	for i := range hashes {
-		b.call("hsetex %d px 100 fields 1 field value", i)
+	const others, hashes = 10_000, 50
+	for i := range others {
+		b.call("hset other%d field value", i)
 	}
-	b.now = b.now.Add(200 * time.Millisecond)
 	for i := range hashes {
-		b.call("hget %d field", i)
+		b.call("hsetex %d px 50 fields 1 field value", i)
 	}
-	if b.sweepAfter(0); b.p.Table.Len() != 0 {
-		t.Errorf("%d of %d hashes are left after one round", b.p.Table.Len(), hashes)
+	b.round()
+	if left := b.p.Table.Len() - others; left != 0 {
+		t.Errorf("%d of %d hashes are left after one round", left, hashes)
+	}
+}
+
+func TestSweeper_ReturnsTheMemoryOfDeletedHashesInOneRound(t *testing.T) {
+	b := newSweepBench(t)
+	const hashes = 5000
+	for i := range hashes {
+		b.call("hset %d field %01300d", i, i)
+	}
+	full := b.p.Table.Stats().Held
+	for i := range hashes {
+		if i%5 != 0 {
+			b.call("hdel %d field", i)
+		}
+	}
+	b.round()
+	if s := b.p.Table.Stats(); s.Held+s.Dirty > full/2 {
+		t.Errorf("%d of %d bytes are resident for a fifth of the hashes", s.Held+s.Dirty, full)
 	}
 }
 
@@ -201,7 +224,7 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 			b.now = b.now.Add(stepTakes)
 			return b.now
 		}}
-		b.catchUp([]*partition.Partition{b.p}, began)
+		b.catchUp([]task{{Partition: b.p, keys: true}}, began)
 		if took := b.now.Sub(began); took != c.want+stepTakes || b.Expired.Load() == 0 {
 			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v",
 				c.name, took, b.Expired.Load(), c.want)

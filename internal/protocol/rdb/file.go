@@ -65,6 +65,11 @@ type Reader struct {
 	Raw      []byte // the value with its type; valid until the next call of Next
 	Offset   int64  // of the key's beginning in the file
 
+	// PartBytes, unless it is 0, makes Next return a longer list, set, sorted set or hash in parts of about this
+	// size. Each part is a value of that type with the next elements. Part counts them from 1; 0: a whole value.
+	PartBytes int
+	Part      int
+
 	// Keys is about how many keys the file has, if it says so.
 	Keys uint64
 	// Libraries are the sources of the functions that were read so far.
@@ -83,6 +88,7 @@ type Reader struct {
 	before int64  // bytes of the file before buf
 	sum    uint64 // of these bytes
 	d      decoder
+	parts  partState
 	err    error
 }
 
@@ -201,6 +207,10 @@ func (r *Reader) stop(offset int64, err error) bool {
 
 // Next reads the next key. It returns false at the end and after an error.
 func (r *Reader) Next() bool {
+	if r.parts.left > 0 && r.err == nil {
+		return r.nextPart()
+	}
+	r.Part = 0
 	r.ExpireAt = 0
 	if r.Raw != nil {
 		// the checksum needs it
@@ -238,7 +248,13 @@ func (r *Reader) entry(code uint8) bool {
 		// from here on, each program has its own meanings
 		shape = ""
 	}
-	r.d.skip(shape)
+	head, item, divisible := divideShape(shape)
+	inParts := divisible && r.PartBytes > 0
+	if inParts {
+		r.d.skip(head)
+	} else {
+		r.d.skip(shape)
+	}
 	if shape == "" { // also after an error: the record may have no key
 		r.d.err = UnsupportedError{Code: code}
 	}
@@ -249,6 +265,9 @@ func (r *Reader) entry(code uint8) bool {
 	if r.d.err != nil {
 		r.err = r.damaged(r.d.err)
 		return false
+	}
+	if inParts {
+		return r.firstPart(code, all[value:len(all)-len(r.d.b)], item)
 	}
 	r.Raw = all[value-1 : len(all)-len(r.d.b)]
 	r.hidden = r.Raw[0]

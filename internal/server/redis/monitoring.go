@@ -188,6 +188,9 @@ func answerMemoryDoctor(s *Service, w *resp.Writer, _ question) {
 
 func handleMemoryPurge(s *frontEnd, cmd call) {
 	s.async(cmd.spec, func(_ context.Context, w *resp.Writer) error {
+		if s.shared.HasNode() {
+			s.shared.Local.Memory.Compact()
+		}
 		debug.FreeOSMemory()
 		w.OK()
 		return nil

@@ -16,12 +16,10 @@ func smallNodes(t testing.TB) {
 	a := leafMost
 	b := innerMost
 	c := packedMost
-	d := sparseLeast
-	t.Cleanup(func() { leafMost, innerMost, packedMost, sparseLeast = a, b, c, d })
+	t.Cleanup(func() { leafMost, innerMost, packedMost = a, b, c })
 	leafMost = 160
 	innerMost = 8
 	packedMost = 100
-	sparseLeast = 4 << 10
 }
 
 // TestCollections_BehaveLikeSlices does random operations on collections of all kinds, and the same on slices. Meanwhile it
@@ -86,6 +84,8 @@ func (m *collectionModel) step() {
 		m.views = append(m.views, runningView{m.table.NewView(), want, New(Options{Stripes: 1})})
 	case n < 60 && len(m.views) > 0:
 		m.readView(m.rng.IntN(len(m.views)))
+	case n < 70:
+		m.table.Compact()
 	case n < 100:
 		m.table.Sweep(0, 50)
 	case n < 104:

@@ -2,103 +2,138 @@ package store
 
 import (
 	"cmp"
-	"runtime"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 )
 
-// compactionCursor is the position at which the housekeeping of a stripe stopped.
-type compactionCursor struct {
-	cell  uint64 // for merging segments
-	chunk uint32 // for evacuating spans and trimming
+// compaction is the position of one pass over a table. A pass moves entries and nodes out of sparse spans, and
+// returns free pages to the system. It works in short steps, and several passes may run at the same time:
+// Sweep always runs a slow one, CompactStep runs one when it is worthwhile, and Compact runs one on demand.
+type compaction struct {
+	phase compactionPhase
+	cell  uint64 // the next segment to merge, or the next large collection
+	place int    // in the first tree of that collection, and then in the second
+	chunk uint32 // in the current heap
 }
+
+type compactionPhase int
 
 const (
-	mergeLooks = 64  // segments looked at per call
-	chunkLooks = 4   // chunks looked at per call
-	moveMost   = 256 // entries moved under one lock
+	mergeSegments compactionPhase = iota
+	moveEntries
+	markNodeSpans // see nodecompact.go
+	moveTrees
+	trimNodes
+	compactionPhases
 )
 
-// sparseLeast is how many bytes may always be free within the spans of a heap. It is a variable only for tests.
-var sparseLeast int64 = 128 << 10
+// Limits of one step, which holds a lock.
+const (
+	mergeLooks = 64  // segments
+	moveMost   = 256 // entries
+)
 
-// compact does a bounded part of the housekeeping of a stripe: it moves about budget entries at most.
-func (s *Stripe) compact(n int, at *compactionCursor, budget int) {
-	s.Lock()
-	if d := s.shard; d.shrunk && len(s.views) == 0 {
-		from, end := d.stripeRange(n)
-		if at.cell < from || at.cell >= end {
-			at.cell = from
-		}
-		for looks := 0; looks < mergeLooks && at.cell < end; looks++ {
-			d.merge(at.cell)
-			_, p, _ := d.segmentAt(at.cell)
-			at.cell = p.end()
-		}
+// step does the next part of the pass. At the end it returns false, and c is at the start again.
+func (c *compaction) step(t *Table) (more bool) {
+	switch c.phase {
+	case mergeSegments:
+		more = c.inStripe(t, c.mergeSegments)
+	case moveEntries:
+		more = c.inStripe(t, c.moveEntries)
+	case markNodeSpans, trimNodes:
+		t.useNodes(func(h *nodeHeap) { more = c.visitNodeChunk(h) })
+	case moveTrees:
+		more = c.inStripe(t, c.moveTrees)
 	}
-	s.Unlock()
-	for range chunkLooks {
-		s.Lock()
-		at.chunk++
-		if int(at.chunk) >= len(s.shard.chunks) {
-			at.chunk = 1
-		}
-		budget -= s.shard.compactChunk(at.chunk, min(budget, moveMost))
-		s.Unlock()
+	if more {
+		return true
+	}
+	*c = compaction{phase: (c.phase + 1) % compactionPhases}
+	return c.phase != mergeSegments
+}
+
+// inStripe locks the current stripe and calls fn, which advances c.cell towards the end of that stripe.
+func (c *compaction) inStripe(t *Table, fn func(s *Stripe, end uint64)) (more bool) {
+	s := t.Stripe(c.cell << hashRest)
+	s.Lock()
+	defer s.Unlock()
+	_, end := s.shard.stripeRange(int(t.StripeIndex(c.cell << hashRest)))
+	fn(s, end)
+	return c.cell < cells
+}
+
+// mergeSegments merges the segments that deletions could not merge, because a view was open.
+func (c *compaction) mergeSegments(s *Stripe, end uint64) {
+	if !s.shard.shrunk || len(s.views) > 0 {
+		c.cell = end
+	}
+	for looks := 0; looks < mergeLooks && c.cell < end; looks++ {
+		s.shard.merge(c.cell)
+		_, at, _ := s.shard.segmentAt(c.cell)
+		c.cell = at.end()
 	}
 }
 
-// compactChunk empties sparse spans of a chunk if much is free within spans, and returns its free pages to
-// the system. It moves about budget entries at most and returns their number.
-func (s *shard) compactChunk(c uint32, budget int) (moved int) {
-	if int(c) >= len(s.chunks) || s.chunks[c].meta == nil {
-		return 0
+// moveEntries empties sparse spans of the stripe's next chunk, and then returns its free pages to the system.
+func (c *compaction) moveEntries(s *Stripe, end uint64) {
+	d := s.shard
+	if !c.seekChunk(&d.heap) {
+		c.cell = end
+		c.chunk = 0
+		return
 	}
-	if s.spanned-s.filled > max(sparseLeast, s.spanned/8) {
-		moved = s.evacuateChunk(c, budget)
+	if d.fragmented() && d.evacuateChunk(c.chunk, moveMost) >= moveMost {
+		return
 	}
-	s.trim(c)
-	return moved
+	s.table.trimmed.Add(d.trim(c.chunk))
+	c.chunk++
+}
+
+// seekChunk advances to a chunk that is divided into pages. It returns false at the end of the heap.
+func (c *compaction) seekChunk(h *heap) bool {
+	for ; int(c.chunk) < len(h.chunks); c.chunk++ {
+		if h.chunks[c.chunk].meta != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Compact frees all garbage and runs a whole pass of compaction, however little there is to gain. It holds each lock
+// only briefly.
+func (t *Table) Compact() {
+	t.FreeGarbage()
+	var pass compaction
+	for pass.step(t) {
+	}
 }
 
 // FreeGarbage frees all deleted trees, and unmaps all memory that Clear has left. Sweep does that in steps.
 func (t *Table) FreeGarbage() {
 	for more := true; more; {
 		t.sweepMu.Lock()
-		more = t.emptyRetired() || t.unmapQueued(unmapChunks)
-		t.useNodes(func(h *nodeHeap) { more = h.sweep(sweepSlice) || more })
+		more = t.freeSomeGarbage()
 		t.sweepMu.Unlock()
-		if more {
-			runtime.Gosched()
-		}
 	}
 }
 
-// compactAll does in one call for all chunks what Sweep does for a few.
-func (t *Table) compactAll() {
-	for i := range t.stripes {
-		s := &t.stripes[i]
-		for c, more := uint32(1), true; more; {
-			s.Lock()
-			if s.shard.compactChunk(c, moveMost) < moveMost {
-				c++
-			}
-			more = int(c) < len(s.shard.chunks)
-			s.Unlock()
-		}
-	}
+// freeSomeGarbage is one step of FreeGarbage. It reports whether there may be more. The caller holds sweepMu.
+func (t *Table) freeSomeGarbage() bool {
+	moreRetired := t.emptyRetired()
+	moreMapped := t.unmapQueued(unmapChunks)
+	left := sweepNodes
 	t.useNodes(func(h *nodeHeap) {
-		if !h.compactAll() {
-			return
+		for ; left > 0 && h.sweep(sweepSlice); left -= sweepSlice {
+			scheduler.Yield() // to requests that wait for this processor
 		}
-		var at treeCursor
-		for more := true; more; more = at != (treeCursor{}) {
-			t.Stripe(at.cell << hashRest).leaveSpans(&at)
-		}
-		h.compactAll()
 	})
+	return moreRetired || moreMapped || left <= 0
 }
+
+// fragmented reports whether enough is free within spans to move blocks.
+func (h *heap) fragmented() bool { return h.spanned-h.filled > h.spanned/debtShare }
 
 // evacuateChunk empties sparse spans of a chunk. It moves about budget entries at most and returns their
 // number.
@@ -117,12 +152,12 @@ func (s *shard) evacuateChunk(c uint32, budget int) (moved int) {
 	return moved
 }
 
-// sparse reports whether a span is at most three quarters full and the other spans of its class
+// sparse reports whether a span is at most 7/8 full and the other spans of its class
 // have room for its entries.
 func (h *heap) sparse(p *span) bool {
 	blocks := int(spanShapes[p.class].blocks)
 	live := int(p.live)
-	return live*4 <= blocks*3 && int(h.free[p.class])-(blocks-live) >= live
+	return live*8 <= blocks*7 && int(h.free[p.class])-(blocks-live) >= live
 }
 
 // evacuate moves the entries of a span to other spans of the class and returns its pages to the chunk. The

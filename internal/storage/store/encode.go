@@ -100,7 +100,7 @@ func (c *Collection) load(d *varint.Reader) {
 		case c.kind == KindStream: // Set knows whether c is the stream or its Side
 			c.Set(e.Key, e.Value)
 		default:
-			c.storeOne(e)
+			c.Add(e)
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // trace is a sequence of reads of a cache. A key that is absent is then written.
@@ -133,7 +135,7 @@ func lruRatio(next func() uint64, most, reads int) float64 {
 // Eviction keeps the keys in use, nearly as well as an exact LRU list or better.
 func TestEviction_KeepsTheKeysInUse(t *testing.T) {
 	t.Parallel()
-	const reads = 300_000
+	reads := suite.Size(100_000, 300_000)
 	mine := traces()
 	for i, exact := range traces() {
 		got := hitRatio(mine[i].next, cached, reads)

@@ -27,7 +27,7 @@ func expiryOf(e []byte) int64 {
 func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	e, ok := c.Get(field)
 	if ok && e.ExpireAt != at {
-		c.stripe.table.fields.note()
+		c.noteFieldExpiry(at)
 		c.add(field, c.write(field, e.Value, uint64(at)))
 	}
 	return ok
@@ -91,7 +91,7 @@ func (c *Collection) RemoveExpired(now int64, most int, removing func(field []by
 
 // addTime adds an element of main to the fields that expire.
 func (c *Collection) addTime(e []byte) {
-	c.stripe.table.fields.note()
+	c.noteFieldExpiry(expiryOf(e))
 	x := target{uint64(expiryOf(e)), byField.keyOf(e)}
 	c.member = append(binary.BigEndian.AppendUint64(c.member[:0], x.key), x.rest...)
 	c.members.find(&x, &c.q, true)

@@ -60,3 +60,38 @@ func BenchmarkRemoveExpired(b *testing.B) {
 	b.StopTimer()
 	c.Close(Meta{})
 }
+
+func TestExpiredFields_SkipsOtherKeysAcrossSplitsAndMerges(t *testing.T) {
+	table, _ := newTable(t, Options{})
+	table.LockAll()
+	table.SwapLocked(0, 1, 1)
+	table.UnlockAll()
+	for name, size := range map[string]int{"h packed": 1, "h tree": 2000} {
+		openLocked(table, name, func(c *Collection) {
+			c.Set([]byte("field"), make([]byte, size))
+			c.SetExpiry([]byte("field"), 100)
+		})
+	}
+	search := func(now int64, wantHashes, maxCalls int) {
+		t.Helper()
+		hashes := 0
+		calls := 1
+		for !table.ExpiredFields(now, 256, func([]byte, int) { hashes++ }) {
+			calls++
+		}
+		if hashes != wantHashes || calls > maxCalls {
+			t.Errorf("at %d: found %d hashes in %d calls, want %d in %d", now, hashes, calls, wantHashes, maxCalls)
+		}
+	}
+	const others = 20_000
+	for i := range others {
+		put(table, fmt.Sprint(i), nil, Meta{})
+	}
+	search(99, 0, 1)
+	search(100, 2, table.Stats().Segments+1) // both halves of a split segment have inherited its time
+	search(100, 2, 3)
+	for i := range others {
+		del(table, fmt.Sprint(i))
+	}
+	search(100, 2, 1)
+}

@@ -37,7 +37,6 @@ func (s *shard) useFar(nodes *nodeHeap) uint16 {
 		s.far = append(s.far, farHeap{})
 	}
 	nodes.lend()
-	s.borrowed.Add(1)
 	s.far[free] = farHeap{nodes, 1}
 	return uint16(free + 1)
 }
@@ -51,7 +50,6 @@ func (s *shard) leaveFar(far uint16) {
 	f.uses--
 	if f.uses == 0 {
 		f.nodes.takeBack()
-		s.borrowed.Add(-1)
 		*f = farHeap{}
 	}
 }

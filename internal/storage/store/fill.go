@@ -12,8 +12,10 @@ func (c *Collection) Fill(n int, at func(i int) Element) {
 	if n == 0 {
 		return
 	}
-	if c.kind == KindHash && anyExpires(n, at) {
-		c.stripe.table.fields.note()
+	if c.kind == KindHash {
+		for i := range n {
+			c.noteFieldExpiry(at(i).ExpireAt)
+		}
 	}
 	fits, filled := c.fillPacked(n, at)
 	if !fits {
@@ -24,17 +26,8 @@ func (c *Collection) Fill(n int, at func(i int) Element) {
 	}
 	// The fast paths cannot handle duplicate keys, or sort a packed value. They have changed nothing.
 	for i := range n {
-		c.storeOne(at(i))
+		c.Add(at(i))
 	}
-}
-
-func anyExpires(n int, at func(i int) Element) bool {
-	for i := range n {
-		if at(i).ExpireAt != 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // encode returns the stored form of an element, which is valid until the next call.
@@ -45,14 +38,15 @@ func (c *Collection) encode(e Element) []byte {
 	return c.write(e.Key, e.Value, uint64(e.ExpireAt))
 }
 
-// storeOne adds an element, or replaces the element with the same key.
-func (c *Collection) storeOne(e Element) {
+// Add adds an element, or replaces the element with the same key. For a stream, use Set.
+func (c *Collection) Add(e Element) {
 	switch c.kind {
 	case KindList:
 		c.Insert(c.Len(), e.Value)
 	case KindSorted:
 		c.SetScore(e.Key, e.Score)
 	case KindHash, KindStream:
+		c.noteFieldExpiry(e.ExpireAt)
 		c.add(e.Key, c.encode(e))
 	default:
 		c.Set(e.Key, e.Value)

@@ -50,7 +50,7 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 				c.Fill(len(elements), func(i int) Element { return elements[i] })
 			} else {
 				for _, e := range elements {
-					c.storeOne(e)
+					c.Add(e)
 				}
 			}
 			packed[i] = !c.large

@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // TestCollection_ReplicasHaveTheSameOrder does the same changes in two tables. One of them has views, which
 // make its nodes different, and is reloaded from a view several times. Form and order must stay the same.
 func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 	smallNodes(t)
-	for seed := range uint64(20) {
+	for seed := range suite.Size[uint64](5, 20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		a := New(Options{})
 		b := New(Options{Stripes: 1})

@@ -99,8 +99,8 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {
 			return fmt.Errorf("store: the value of %.100q is damaged", e.Key)
 		}
-		s.noteExpiring(e)
 		s.Put(h, e.Key, e.Value, m)
+		s.noteFieldExpiry(h, e.Key, e.firstFieldExpiry())
 		return nil
 	}
 	if IsBlob(e.Kind) {

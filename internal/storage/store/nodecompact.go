@@ -1,58 +1,55 @@
 package store
 
+import (
+	"cmp"
+	"slices"
+)
+
 // Leaves have many size classes, and views leave copies behind. So deletions make spans of the
 // node heap sparse. A node does not know its parent, so it cannot be moved alone as entries are.
-// Instead, Sweep marks sparse spans as leaving: nothing is allocated there any more. Then it walks
+// Instead, compaction marks sparse spans as leaving: nothing is allocated there any more. Then it walks
 // all trees, and moves the nodes that lie in such spans.
 
 // leaving is the value of span.refs in a span of small blocks from which nothing is allocated.
 const leaving = 1 << 31
 
-// compact returns free pages of some chunks to the system and marks sparse spans. It reports whether
-// nodes should be moved.
-func (h *nodeHeap) compact() (move bool) {
-	for range chunkLooks {
-		move = h.compactChunk()
-	}
-	return move
-}
-
-// compactAll is compact for all chunks. It reports whether so much is free that a walk of all trees pays.
-func (h *nodeHeap) compactAll() (move bool) {
-	h.mu.Lock()
-	chunks := len(h.chunks)
-	h.mu.Unlock()
-	for range chunks {
-		h.compactChunk()
-	}
+// visitNodeChunk returns the free pages of the next chunk to the system, and marks its sparse spans in that phase.
+// Writers of all collections wait meanwhile, so it handles only one chunk. It returns false at the end of the heap.
+func (c *compaction) visitNodeChunk(h *nodeHeap) (more bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.leaves > 0 && h.spanned-h.filled > max(sparseLeast, h.spanned/4)
+	if !c.seekChunk(&h.heap) {
+		return false
+	}
+	if c.phase == markNodeSpans && h.fragmented() {
+		h.leaveSparse(c.chunk)
+	}
+	h.table.trimmed.Add(h.trim(c.chunk))
+	c.chunk++
+	return true
 }
 
-// compactChunk is compact for the next chunk. Writers of all collections wait while it unmaps the chunk,
-// so it takes the lock for only one.
-func (h *nodeHeap) compactChunk() bool {
+// leavingBytes returns a lower bound of the size of the spans that are left.
+func (h *nodeHeap) leavingBytes() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.compacted++
-	if int(h.compacted) >= len(h.chunks) {
-		h.compacted = 1
-	}
-	if int(h.compacted) < len(h.chunks) && h.chunks[h.compacted].meta != nil {
-		h.leaveSparse(h.compacted)
-		h.trim(h.compacted)
-	}
-	return h.leaves > 0
+	return int64(h.leaves) * minSpanPages * pageSize
 }
 
-// leaveSparse marks the sparse spans of a chunk if much is free within spans.
+// leavingFarBytes is leavingBytes for the node heaps of other tables in which the shard has trees.
+func (s *shard) leavingFarBytes() (bytes int64) {
+	for _, far := range s.far {
+		if far.nodes != nil {
+			bytes += far.nodes.leavingBytes()
+		}
+	}
+	return bytes
+}
+
+// leaveSparse marks the sparse spans of a chunk.
 func (h *heap) leaveSparse(c uint32) {
 	m := h.chunks[c].meta
 	for i := range m.spans {
-		if h.spanned-h.filled <= max(sparseLeast, h.spanned/8) {
-			return
-		}
 		p := &m.spans[i]
 		if p.pages == 0 || p.class >= firstRun || p.refs == leaving || !h.sparse(p) {
 			continue
@@ -112,7 +109,7 @@ func (t *tree) evacuate(place int) (next int) {
 
 // moveLeaf moves a leaf if it should and can be moved, and returns where it is then.
 func (t *tree) moveLeaf(ref uint32) uint32 {
-	if t.nodes.shared(ref) || !t.nodes.isLeaving(ref) {
+	if !t.nodes.isLeaving(ref) || t.nodes.shared(ref) {
 		return ref
 	}
 	return t.move(ref)
@@ -129,54 +126,66 @@ func (t *tree) move(ref uint32) uint32 {
 	return to
 }
 
-// treeCursor is where Sweep has stopped to move nodes.
-type treeCursor struct {
-	cell  uint64 // of the entry
-	place int    // in the first tree of the entry, and then in the second
-}
-
-// leaveSpans moves some nodes of the next large collection out of spans that are left.
-func (s *Stripe) leaveSpans(at *treeCursor) {
-	s.Lock()
-	defer s.Unlock()
+// moveTrees moves nodes out of spans that are left, in the next segment that has large collections.
+func (c *compaction) moveTrees(s *Stripe, end uint64) {
 	d := s.shard
-	_, end := d.stripeRange(int(s.table.StripeIndex(at.cell << hashRest)))
-	for looks := 0; looks < skipMost && at.cell < end; looks++ {
-		g, p, ok := d.segmentAt(at.cell)
-		ref := uint32(0)
-		cell := p.end()
-		if ok && g.header().trees != 0 {
-			ref, cell = d.nextTree(g, at.cell, cell)
-		}
-		if cell != at.cell {
-			*at = treeCursor{cell: cell}
-		}
-		if ref != 0 {
-			if !d.moveNodes(ref, &at.place) {
-				*at = treeCursor{cell: cell + 1}
-			}
-			break
-		}
+	if d.nodes.leavingBytes()+d.leavingFarBytes() == 0 {
+		c.advance(end)
 	}
-	if at.cell >= cells {
-		*at = treeCursor{}
+	for looks := 0; looks < skipMost && c.cell < end; looks++ {
+		g, at, ok := d.segmentAt(c.cell)
+		if ok && g.header().trees != 0 {
+			c.moveTreesOf(d, g, at.end())
+			return
+		}
+		c.advance(at.end())
 	}
 }
 
-// nextTree returns the entry of a segment with a large collection that has the lowest cell from
-// from on, or 0 and end.
-func (s *shard) nextTree(g segment, from, end uint64) (found uint32, cell uint64) {
-	cell = end
+// moveTreesOf works on the large collections of a segment: on many small ones, or on a part of a big one.
+func (c *compaction) moveTreesOf(d *shard, g segment, end uint64) {
+	budget := int64(256 << 10) // bytes of trees
+	for _, entry := range d.treesOf(g) {
+		if entry.cell < c.cell {
+			continue
+		}
+		c.advance(entry.cell)
+		cost := min(d.block(entry.ref).roots().bytes, int64(movesPerLock*leafMost))
+		for more := true; more; budget -= cost {
+			if budget <= 0 {
+				return
+			}
+			more = d.moveNodes(entry.ref, &c.place)
+		}
+		c.advance(entry.cell + 1)
+	}
+	c.advance(end)
+}
+
+// advance moves to the start of the collection in a cell, unless c is in that collection already.
+func (c *compaction) advance(cell uint64) {
+	if cell != c.cell {
+		c.cell = cell
+		c.place = 0
+	}
+}
+
+// treeEntry is an entry with a large collection.
+type treeEntry struct {
+	cell uint64
+	ref  uint32
+}
+
+// treesOf returns the large collections of a segment, in the order of their cells.
+func (s *shard) treesOf(g segment) (trees []treeEntry) {
 	s.eachRef(g, func(ref uint32) bool {
 		if s.block(ref).u8(0)&flagTree != 0 {
-			if c := cellOf(s.hashOf(ref)); c >= from && c < cell {
-				found = ref
-				cell = c
-			}
+			trees = append(trees, treeEntry{cellOf(s.hashOf(ref)), ref})
 		}
 		return true
 	})
-	return found, cell
+	slices.SortFunc(trees, func(a, b treeEntry) int { return cmp.Compare(a.cell, b.cell) })
+	return trees
 }
 
 // moveNodes moves some nodes of an entry's trees. It returns false at their end. The form and the
@@ -197,7 +206,7 @@ func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 	}
 	if r.members != 0 {
 		t := tree{nodes: nodes, root: r.members, count: uint32(nodes.node(r.members).total())}
-		if *place >= total {
+		if *place >= total && *place < total+int(t.count) { // the trees may have shrunk since the last call
 			*place = total + t.evacuate(*place-total)
 			r.members = t.root
 		}

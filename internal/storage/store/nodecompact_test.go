@@ -3,6 +3,8 @@ package store
 import (
 	"fmt"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // TestSparseNodes_AreGivenBack deletes most elements of large collections in random order. Sweep must give nearly all
@@ -10,7 +12,7 @@ import (
 func TestSparseNodes_AreGivenBack(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
-	const n = 300_000
+	n := suite.Size(60_000, 300_000)
 	names := []string{"h", "s"}
 	key := func(i int) []byte { return fmt.Appendf(nil, "element %d", i) }
 	for _, name := range names {
@@ -39,7 +41,8 @@ func TestSparseNodes_AreGivenBack(t *testing.T) {
 	}
 	mustCheck(t, tab)
 	left := tab.Stats()
-	if left.Held > left.Bytes+left.Bytes/2 {
+	const lastSpans = 512 << 10 // one of each class is partly empty
+	if left.Held > left.Bytes+left.Bytes/8+lastSpans {
 		t.Errorf("%d of %d KiB held, %d in use", left.Held>>10, full.Held>>10, left.Bytes>>10)
 	}
 	for _, name := range names {

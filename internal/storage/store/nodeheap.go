@@ -28,7 +28,6 @@ type nodeHeap struct {
 	heap                // guarded by mu, like all below
 	bytes      int64    // in use
 	unreported int64    // part of bytes that is not yet added to mem
-	compacted  uint32   // the chunk that compact has reached
 	dead       []uint32 // inner nodes without references; their children are still counted
 }
 
@@ -145,6 +144,7 @@ func (h *nodeHeap) addStats(r *Stats) {
 	defer h.mu.Unlock()
 	r.Bytes += h.bytes
 	r.Held += h.inRuns
+	r.Dirty += h.dirty
 	r.Mapped += h.mapped
 }
 

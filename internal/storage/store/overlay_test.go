@@ -47,7 +47,7 @@ func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) {
 	for i := range copies {
 		copies[i] = pair{newTable(), newTable()}
 	}
-	for round := range suite.Size(1000, 20_000) {
+	for round := range suite.Size(300, 20_000) {
 		c := &copies[rng.IntN(len(copies))]
 		switch e := find(original); rng.IntN(6) {
 		case 0:

@@ -192,6 +192,7 @@ func (s *shard) rebuild(old *whole, at segmentPosition) {
 		panic(fmt.Sprintf("store: more than %d keys share %d bits of their hash", bucketSlots, at.shift))
 	}
 	g := s.newSegment()
+	g.header().fieldsDue = old.g.header().fieldsDue
 	end := at.end()
 	if s.eachRef(old.g, func(ref uint32) bool {
 		h := s.hashOf(ref)
@@ -274,9 +275,11 @@ func (s *shard) join(g, other segment, up segmentPosition) bool {
 		return false
 	}
 	depth := up.shift + 1 - s.bits
+	joined.header().fieldsDue = g.header().fieldsDue
 	s.freeSegment(g)
 	s.atDepth[depth]--
 	if other.p != nil {
+		joined.header().fieldsDue = earlier(joined.header().fieldsDue, other.header().fieldsDue)
 		s.freeSegment(other)
 		s.atDepth[depth]--
 	}

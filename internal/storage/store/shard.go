@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math/bits"
-	"sync/atomic"
 	"unsafe"
 )
 
@@ -34,12 +33,12 @@ type shard struct {
 	sharers  map[uint32][]*overlay // by ref: the overlays whose original is a block of this shard
 	overlays map[string]*overlay   // by key: the values of PutShared. Their blocks have empty values
 
-	borrowed  *atomic.Int32 // the table's
-	nodesStay bool          // Clear has replaced the shard, but not the node heap
+	nodesStay bool // Clear has replaced the shard, but not the node heap
 
 	atDepth    [cellBits + 1]uint32 // segments by depth
 	count      int
 	expiring   int
+	fieldsDue  int64             // the earliest segmentHeader.fieldsDue, except while ExpiredFields is in this shard
 	kinds      [kindMask + 1]int // entries by kind
 	others     [prefixes]Count   // entries of the databases above 0, and staging keys
 	bytes      int64             // in use

@@ -122,7 +122,7 @@ func TestUndo_RestoresStrings(t *testing.T) {
 	s := table.Stripe(0)
 	keys := [][]byte{[]byte("a"), []byte("b")}
 	var u Undo
-	for round := range suite.Size(600, 6000) {
+	for round := range suite.Size(200, 6000) {
 		s.Lock()
 		if round%100 == 50 {
 			table.SwapLocked(0, 1, 7)

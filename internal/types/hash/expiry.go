@@ -31,7 +31,6 @@ func openHash(c *command.Call) *store.Collection {
 // liveField returns a field of a hash, if it has not expired.
 func liveField(c *command.Call, h *store.Collection, name []byte) (e store.Element, found bool) {
 	if e, found = h.Get(name); found && command.Expired(e.ExpireAt, c.Now) {
-		h.NoteExpiredField() // a read cannot remove it
 		return store.Element{}, false
 	}
 	return e, found

@@ -66,10 +66,9 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 	}
 	x.Line("HSET other a 1")
 	findExpired := func() (key []byte, n int) {
-		x.Data.ExpiredFields(x.Now, 1000, func(hash []byte, fields int) bool {
+		x.Data.ExpiredFields(x.Now, 1000, func(hash []byte, fields int) {
 			key = hash
 			n = fields
-			return true
 		})
 		return key, n
 	}

@@ -29,7 +29,7 @@ func (i *job) readBackup(ctx context.Context, from *Source) (keys int, err error
 	i.Progress(0, from.Bytes)
 	i.presize(min(from.Entries, uint64(from.Bytes))) // the manifest is not verified yet
 	var done atomic.Int64
-	err = from.Load(ctx, i.workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), from.Bytes) })
+	err = from.Load(ctx, i.Workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), from.Bytes) })
 	for _, t := range i.tables {
 		keys += t.Len()
 	}

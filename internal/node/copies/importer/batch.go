@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -27,6 +28,7 @@ type batchKey struct {
 	value, end int   // the key ends where the value begins
 	expireAt   int64 // unix ms; 0: never
 	offset     int64 // in the file
+	extends    bool  // the value is a later part of a collection
 }
 
 // A batch is full at batchBytes, or earlier if the batches of all partitions together would
@@ -41,20 +43,22 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The garbage of decoded values is short-lived, and the tables are outside the heap. So few
-	// collections are enough.
-	defer debug.SetGCPercent(debug.SetGCPercent(1000))
+	// collections are enough, unless memory is limited.
+	if i.Memory.Limit() == 0 {
+		defer debug.SetGCPercent(debug.SetGCPercent(1000))
+	}
 	// The batches of all partitions become full at about the same time. The queue can take all of
 	// them, so that no worker waits for the reader.
-	queued := len(i.tables) + 2*i.workers
+	queued := len(i.tables) + 2*i.Workers
 	full := make(chan *batch, queued)
 	free := make(chan *batch, len(i.tables)+queued)
 	for range cap(free) {
 		free <- &batch{}
 	}
 	var all sync.WaitGroup
-	for range i.workers {
+	for range i.Workers {
 		all.Go(func() {
-			w := worker{job: i, types: command.NewImporter(i.Commands)}
+			w := i.newWorker()
 			for b := range full {
 				if err := w.store(b); err != nil {
 					cancel(err)
@@ -82,11 +86,19 @@ func (i *job) divide(
 	free <-chan *batch,
 ) (keys int, err error) {
 	open := make([]*batch, len(i.tables))
-	limit := min(batchBytes, openBytes/len(open))
+	share := i.memoryPerBatch(cap(free))
+	limit := min(batchBytes, openBytes/len(open), share)
+	direct := i.newWorker()
+	if i.Memory.Limit() > 0 {
+		r.PartBytes = share
+	}
 	var key []byte
-	for ; ctx.Err() == nil && r.Next(); keys++ {
+	for ctx.Err() == nil && r.Next() {
 		if keys == 0 {
 			i.presize(min(r.Keys, uint64(size)/4)) // a key takes at least 4 bytes
+		}
+		if r.Part <= 1 {
+			keys++
 		}
 		if r.Database >= database.Count {
 			return 0, fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d",
@@ -94,6 +106,13 @@ func (i *job) divide(
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
 		p := i.Slots.Of(key)
+		if r.Part > 0 || len(r.Raw) > share {
+			i.Progress(r.Offset, size)
+			if err := direct.storeCurrent(i.tables[p], key, r); err != nil {
+				return 0, err
+			}
+			continue
+		}
 		if open[p] == nil {
 			open[p] = <-free
 			open[p].table = i.tables[p]
@@ -111,6 +130,16 @@ func (i *job) divide(
 		}
 	}
 	return keys, r.Err()
+}
+
+// memoryPerBatch divides 1/64 of the memory limit among the batches.
+func (i *job) memoryPerBatch(batches int) (bytes int) {
+	const share, minBytes = 64, 8 << 10
+	limit := i.Memory.Limit()
+	if limit == 0 {
+		return math.MaxInt
+	}
+	return max(int(limit/share)/batches, minBytes)
 }
 
 // presize gets tables that are large enough for a number of keys, so that they need not grow.
@@ -146,6 +175,8 @@ type worker struct {
 	hashed [32]hashedKey
 }
 
+func (i *job) newWorker() *worker { return &worker{job: i, types: command.NewImporter(i.Commands)} }
+
 // hashedKey is a key with its hash.
 type hashedKey struct {
 	key  []byte
@@ -164,19 +195,36 @@ func (w *worker) store(b *batch) error {
 		}
 		w.ahead.Flush()
 		for i, k := range some {
-			p := &w.hashed[i]
-			v, err := w.values.Value(b.bytes[k.value:k.end])
-			if err == nil { // a backup could not be restored otherwise
-				err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.MaxValueBytes))
-			}
-			if err == nil {
-				m := store.Meta{Version: Index, ExpireAt: k.expireAt}
-				err = w.types.Store(b.table, p.hash, p.key, v, m, w.Now)
-			}
-			if err != nil {
-				return fmt.Errorf("at byte %d: key %.64q: %w", k.offset, p.key, err)
+			if err := w.storeValue(b.table, w.hashed[i], k, b.bytes[k.value:k.end]); err != nil {
+				return err
 			}
 		}
 	}
 	return w.checkMemory()
+}
+
+// storeCurrent stores the current value of r, without a copy in a batch.
+func (w *worker) storeCurrent(t *store.Table, key []byte, r *rdb.Reader) error {
+	k := batchKey{expireAt: r.ExpireAt, offset: r.Offset, extends: r.Part > 1}
+	err := w.storeValue(t, hashedKey{key, t.Hash(key)}, k, r.Raw)
+	w.Memory.Maintain(w.tables) // growing trees leave free blocks behind
+	return cmp.Or(err, w.checkMemory())
+}
+
+func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte) error {
+	v, err := w.values.Value(raw)
+	if err == nil { // a backup could not be restored otherwise
+		err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.MaxValueBytes))
+	}
+	put := w.types.Store
+	if k.extends {
+		put = w.types.Extend
+	}
+	if err == nil {
+		err = put(t, p.hash, p.key, v, store.Meta{Version: Index, ExpireAt: k.expireAt}, w.Now)
+	}
+	if err != nil {
+		return fmt.Errorf("at byte %d: key %.64q: %w", k.offset, p.key, err)
+	}
+	return nil
 }

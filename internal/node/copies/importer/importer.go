@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"runtime"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -29,6 +28,7 @@ type Options struct {
 	// NewTable gives a partition an empty table for about the given number of keys, and returns it. It is not called
 	// if the source has no keys.
 	NewTable      func(partition, keys int) *store.Table
+	Workers       int                     // goroutines that store keys; at least 1
 	Now           int64                   // unix ms; keys that have expired by then are left out
 	MaxValueBytes int64                   // of a string or an element; 0: command.MaxValueBytes
 	Progress      func(done, total int64) // gets bytes of the source, possibly from several goroutines
@@ -38,8 +38,7 @@ type Options struct {
 // job is the state of one import.
 type job struct {
 	Options
-	tables  []*store.Table // index: partition; set by presize
-	workers int
+	tables []*store.Table // index: partition; set by presize
 }
 
 // Run stores the keys of a source in the tables, and closes the source. It returns the source code of the
@@ -47,7 +46,7 @@ type job struct {
 func Run(ctx context.Context, from *Source, o Options) (libraries [][]byte, err error) {
 	began := time.Now()
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)
-	i := &job{Options: o, tables: make([]*store.Table, o.Slots.Len()), workers: runtime.GOMAXPROCS(0)}
+	i := &job{Options: o, tables: make([]*store.Table, o.Slots.Len())}
 	var keys int
 	if from.File != nil {
 		keys, libraries, err = i.readRDB(ctx, from.File)

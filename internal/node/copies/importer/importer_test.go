@@ -2,9 +2,11 @@ package importer
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -23,7 +25,7 @@ func target(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
 	tables := make([]*store.Table, 3)
 	memory := store.NewMemory(memoryLimit)
 	return Options{
-		Name: "source", Commands: types.Table(), Slots: ring.Even(len(tables)), Memory: memory, Now: 1000,
+		Name: "source", Commands: types.Table(), Slots: ring.Even(len(tables)), Memory: memory, Now: 1000, Workers: 2,
 		NewTable: func(partition, keys int) *store.Table {
 			tables[partition] = store.New(store.Options{Memory: memory, SizeHint: keys})
 			t.Cleanup(tables[partition].Close)
@@ -35,14 +37,18 @@ func target(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
 }
 
 func rdbSource(t *testing.T) *Source {
+	return rdbSourceOf(t, testKeys, &rdb.Value{Text: []byte("value")})
+}
+
+func rdbSourceOf(t *testing.T, keys int, value *rdb.Value) *Source {
 	fs := vfs.NewMem()
 	out, err := fs.Create("/dump.rdb")
 	if err != nil {
 		t.Fatal(err)
 	}
 	w := rdb.NewWriter(out)
-	for i := range testKeys {
-		err = errors.Join(err, w.Add(0, fmt.Append(nil, "key", i), 0, rdb.Dump(&rdb.Value{Text: []byte("value")})))
+	for i := range keys {
+		err = errors.Join(err, w.Add(0, fmt.Append(nil, "key", i), 0, rdb.Dump(value)))
 	}
 	err = errors.Join(err, w.Close(), out.Close())
 	in, openErr := fs.Open("/dump.rdb")
@@ -93,6 +99,56 @@ func TestRun_FailsAboveTheMemoryLimit(t *testing.T) {
 		o, _ := target(t, 1)
 		if _, err := Run(t.Context(), source(t), o); err == nil || !strings.Contains(err.Error(), "memory-limit") {
 			t.Errorf("%s: Run error = %v, want one that names memory-limit", name, err)
+		}
+	}
+}
+
+func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
+	const keys, valueBytes = 16, 512 << 10
+	value := make([]byte, valueBytes)
+	rand.Read(value) // so that it is not compressed
+	source := rdbSourceOf(t, keys, &rdb.Value{Text: value})
+	o, _ := target(t, 2*keys*valueBytes)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if _, err := Run(t.Context(), source, o); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if data := o.Memory.Data(); data < keys*valueBytes {
+		t.Errorf("%d bytes were imported, want %d", data, keys*valueBytes)
+	}
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > keys*valueBytes/2 {
+		t.Errorf("the import has allocated %d bytes of buffers", allocated)
+	}
+}
+
+func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
+	for _, typ := range []rdb.Type{rdb.List, rdb.Set, rdb.Sorted, rdb.Hash} {
+		value := &rdb.Value{Type: typ}
+		for i := range 3000 {
+			text := fmt.Appendf(nil, "%0200d", i)
+			// The first third of a hash has expired.
+			element := rdb.Element{Key: text, Value: text, Score: float64(i % 7), ExpireAt: int64(1 + i)}
+			value.Elements = append(value.Elements, element)
+		}
+		run := func(limit int64) (sum uint64, steps int) {
+			o, tables := target(t, limit)
+			o.Progress = func(int64, int64) { steps++ }
+			if _, err := Run(t.Context(), rdbSourceOf(t, 2, value), o); err != nil {
+				t.Fatal(err)
+			}
+			for _, table := range tables {
+				view := table.NewView()
+				part, _ := store.Checksum(view.Next, 0, func() error { return nil })
+				view.Close()
+				sum += part
+			}
+			return sum, steps
+		}
+		want, _ := run(0)
+		if got, steps := run(16 << 20); got != want || steps < 20 {
+			t.Errorf("%s: checksum %x after %d steps, want %x after many", value.TypeName(), got, steps, want)
 		}
 	}
 }

@@ -18,7 +18,7 @@ type Fork struct {
 	View  *store.TableView    // of the parent's table at the split; the owner of the fork closes it
 
 	Filled   bool // a mirror has put all keys into the child's table, so Fill is not needed
-	Restored bool // recovery has made the child's replica from this fork
+	Restored bool // recovery has found the child's replica, or made it from this fork, and has closed View
 
 	generations    [database.Count]store.Generation // of the parent's table at the split
 	usage          *store.Memory

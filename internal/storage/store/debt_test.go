@@ -1,0 +1,123 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+)
+
+// payDebt compacts as a few rounds of the sweeper would. Then the tables must be at rest.
+func payDebt(t *testing.T, tables ...*Table) {
+	t.Helper()
+	const rounds = 4
+	for round := range rounds + 1 {
+		for _, table := range tables {
+			for steps := 0; table.CompactStep(); steps++ {
+				if round == rounds || steps > 1000 {
+					t.Fatalf("compaction still has work in round %d, after %d steps", round, steps)
+				}
+			}
+		}
+	}
+}
+
+const debtKeys = 3000
+
+// fillWithKind stores debtKeys values of 1.3 kB. Collections of this size have trees.
+func fillWithKind(table *Table, kind uint8) {
+	value := pattern(1300)
+	value[0] = 0 // as in the keys of a document
+	for i := range debtKeys {
+		withKey(table, fmt.Sprint(i), func(s *Stripe, h uint64, key []byte) {
+			if IsBlob(kind) {
+				s.Put(h, key, value, Meta{Kind: kind})
+				return
+			}
+			var c Collection
+			c.Open(s, h, key, kind, false)
+			c.Add(Element{Key: value, Value: value})
+			c.Close(Meta{})
+		})
+	}
+}
+
+func deleteFourFifths(table *Table) {
+	for i := range debtKeys {
+		if i%5 != 0 {
+			del(table, fmt.Sprint(i))
+		}
+	}
+}
+
+func checksumOfTable(table *Table) uint64 {
+	view := table.NewView()
+	defer view.Close()
+	sum, _ := Checksum(view.Next, 0, func() error { return nil }) // only the pause can fail
+	return sum
+}
+
+func wantCompact(t *testing.T, table *Table) {
+	t.Helper()
+	mustCheck(t, table)
+	if s := table.Stats(); s.Held+s.Dirty > s.Bytes+s.Bytes/8+minDebt {
+		t.Errorf("%d bytes are resident for %d in use", s.Held+s.Dirty, s.Bytes)
+	}
+}
+
+func TestCompactStep_ReturnsTheMemoryOfEveryKindAndThenRests(t *testing.T) {
+	for kind := range uint8(Kinds) {
+		t.Run(fmt.Sprint("kind ", kind), func(t *testing.T) {
+			table, _ := newTable(t, Options{})
+			fillWithKind(table, kind)
+			deleteFourFifths(table)
+			before := checksumOfTable(table)
+			payDebt(t, table)
+			wantCompact(t, table)
+			if checksumOfTable(table) != before {
+				t.Error("compaction has changed the data")
+			}
+		})
+	}
+}
+
+func TestCompactStep_ReturnsWhatWasDeletedDuringAPass(t *testing.T) {
+	table, _ := newTable(t, Options{})
+	fillWithKind(table, KindString)
+	putList(table, "list", 2000)
+	del(table, "list")
+	for table.sweep.debt.pass.phase != trimNodes {
+		if !table.CompactStep() {
+			t.Fatal("the deleted list has not started a pass")
+		}
+	}
+	deleteFourFifths(table)
+	payDebt(t, table)
+	wantCompact(t, table)
+}
+
+func TestCompactStep_MovesTreesThatASplitHasLeftInTheParent(t *testing.T) {
+	parent, _ := newTable(t, Options{})
+	child, _ := newTable(t, Options{})
+	fillWithKind(parent, KindHash)
+	mirror := parent.Mirror(child, func([]byte) bool { return true })
+	for mirror.Scan() {
+	}
+	mirror.Complete(func(int64) {})
+	parent.Clear()
+	deleteFourFifths(child)
+	payDebt(t, parent, child)
+	wantCompact(t, parent)
+}
+
+func TestCompactStep_RestsWhenSharedNodesCannotMove(t *testing.T) {
+	table, _ := newTable(t, Options{})
+	fillWithKind(table, KindHash)
+	deleteFourFifths(table)
+	var pinned []*Pinned
+	table.Scan(0, debtKeys, func(e *Entry) { pinned = append(pinned, PinCollection(e)) })
+	payDebt(t, table)
+	for _, p := range pinned {
+		p.Release()
+	}
+	table.Compact()
+	wantCompact(t, table)
+}
