@@ -140,7 +140,7 @@ func (n *Node) open() error {
 	n.archived = archivedNode{n.node, n.node.Catalog().Versions, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
 	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
-	var confirmNodes func(context.Context, uint64) []string
+	var confirmNodes func(context.Context, uint64) (unconfirmed, stopped []string)
 	if n.node.Clustered() {
 		confirmNodes = n.node.Network().Trust.Confirm
 		n.proxy = n.newProxy(n.node.PartitionSet().ClusterVersion())
@@ -305,11 +305,10 @@ func (n *Node) Progress() (what string, done, total int64) {
 
 // Reload reads the users file and the certificates again.
 func (n *Node) Reload() error {
-	ctx := context.Background()
 	_, before := n.users.Document()
-	err := errors.Join(n.ports.Reload(), n.users.Reload(ctx))
+	err := errors.Join(n.ports.Reload(), n.users.Reload(context.Background()))
 	if _, now := n.users.Document(); now != before && n.users.Known() {
-		n.server.ConfirmUsers(ctx) // it logs the result
+		n.server.ConfirmUsers() // it logs the result
 	}
 	return err
 }

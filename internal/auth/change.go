@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -103,13 +104,13 @@ func (m *Manager) checkAdministrator(stored, next userSet) error {
 
 // updateFor is update for a client. This node may have been cut off when it checked the client's rights.
 // So it first catches up, and then makes sure that the client's user is still the same. Otherwise a
-// deleted administrator could create a new one.
+// deleted administrator, or one with a withdrawn password, could create a new one.
 func (m *Manager) updateFor(ctx context.Context, by *User, edit func(userSet) (userSet, error)) error {
 	if err := m.Sync(ctx); err != nil {
 		return err
 	}
 	return m.update(ctx, by.Name, func(stored userSet) (userSet, error) {
-		if now := m.Current(by); now == nil || now.rights != by.rights {
+		if m.changedSince(by, time.Now()) {
 			return nil, errAuthorChanged
 		}
 		return edit(stored)

@@ -90,6 +90,7 @@ func (s *Users) Learn(update wire.UsersUpdate) error {
 	s.learning.Lock()
 	defer s.learning.Unlock()
 	next := *s.revisions.Load()
+	previous := next.newest
 	now := time.Now()
 	newer := update.Revision > next.newest && update.Document != ""
 	if newer {
@@ -108,6 +109,9 @@ func (s *Users) Learn(update wire.UsersUpdate) error {
 	}
 	defer close(s.publish(next))
 	if newer && s.following {
+		if next.expiredAt(previous, now) {
+			defer s.endEpoch() // after the new users apply, so that no request of the next epoch has the old rights
+		}
 		return s.applyNewest()
 	}
 	s.notify()
@@ -128,6 +132,39 @@ func (s *Users) Expired(revision uint64) bool {
 	return s.revisions.Load().expiredAt(revision, time.Now())
 }
 
+// epoch is the context of Users.Epoch, with the function that ends it.
+type epoch struct {
+	ctx context.Context
+	end context.CancelFunc
+}
+
+func newEpoch() *epoch {
+	ctx, end := context.WithCancel(context.Background())
+	return &epoch{ctx, end}
+}
+
+func (s *Users) endEpoch() { s.epoch.Swap(newEpoch()).end() }
+
+// Epoch returns a context that ends when this server finds that it has been using expired users. It must then drop
+// the work that it has accepted for other servers. A timely change does not end an epoch. s may be nil.
+func (s *Users) Epoch() context.Context {
+	if s == nil {
+		return context.Background()
+	}
+	return s.epoch.Load().ctx
+}
+
+// InEpoch returns a context that ends with ctx or with the current Epoch. It is for work that continues without its
+// client. It has neither the values nor the deadline of ctx.
+func (s *Users) InEpoch(ctx context.Context) (context.Context, context.CancelFunc) {
+	work, cancel := context.WithCancel(s.Epoch()) // so that it has ended when Learn returns
+	stop := context.AfterFunc(ctx, cancel)
+	return work, func() {
+		stop()
+		cancel()
+	}
+}
+
 // Revoked reports whether a connection must end that has logged in as u at a time. That is so if the user was
 // removed. A connection outlives other changes, unless this server has learned of them too late: it may then have
 // accepted a withdrawn password, or requests that are still waiting for the cluster.
@@ -146,9 +183,13 @@ func (s *Users) Revoked(u *User, loginAt time.Time) bool {
 // Outdated is Revoked for a single long request, which cannot check its rights again. It also counts a change of the
 // rights, but waits until the revision has expired, so that a client can change its own user.
 func (s *Users) Outdated(u *User, loginAt time.Time) bool {
+	return s.changedSince(u, loginAt) && s.Expired(u.revision)
+}
+
+// changedSince reports whether a login is revoked, or its user has other rights now.
+func (s *Users) changedSince(u *User, loginAt time.Time) bool {
 	now := s.Current(u)
-	changed := now == nil || now.rights != u.rights || s.Revoked(u, loginAt)
-	return changed && s.Expired(u.revision)
+	return now == nil || now.rights != u.rights || s.Revoked(u, loginAt)
 }
 
 // While returns a context that ends soon after holds has become false. holds is a condition on the users, and is

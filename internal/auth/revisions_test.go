@@ -75,3 +75,16 @@ func TestRevoked_EndsOnlyWhatALateServerMayHaveAllowedWrongly(t *testing.T) {
 		})
 	}
 }
+
+func TestEpoch_EndsOnlyWithALateChange(t *testing.T) {
+	for ago, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		s := usersWithAnn(t)
+		work, cancel := s.InEpoch(t.Context())
+		age := wire.ReplacedUsers{Revision: 1, AgoMs: ago.Milliseconds()}
+		must(t, s.Learn(wire.UsersUpdate{Revision: 2, Document: "user ann", Replaced: []wire.ReplacedUsers{age}}))
+		if ended := work.Err() != nil; ended != want || s.Epoch().Err() != nil {
+			t.Errorf("change %v ago: work ended = %v, want %v, and a valid current epoch", ago, ended, want)
+		}
+		cancel()
+	}
+}

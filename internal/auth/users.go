@@ -29,6 +29,7 @@ type Users struct {
 	learning         sync.Mutex // held while revisions or table is replaced
 	following        bool       // guarded by learning; table follows the newest revision
 	revisions        atomic.Pointer[revisions]
+	epoch            atomic.Pointer[epoch]
 	table            atomic.Pointer[table]
 	operatorPassword atomic.Pointer[string] // nil: the operator cannot log in
 
@@ -60,6 +61,7 @@ func NewUsers(commands *command.Table, protected bool) *Users {
 	rand.Read(s.macKey[:]) // never fails: see its documentation
 	s.table.Store(&table{attempts: map[attemptKey]*attempt{}})
 	s.revisions.Store(&revisions{updated: make(chan struct{})})
+	s.epoch.Store(newEpoch())
 	return s
 }
 

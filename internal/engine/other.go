@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"context"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
@@ -62,7 +64,19 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 		return e.History(r.Query, c.client)
 	}
 	db := r.Query.Database
-	return func(*request.Reply) error { return e.Node.Keyspace().Flush(e.Ctx, db) }, nil
+	return e.inEpoch(func(ctx context.Context, _ *request.Reply) error {
+		return e.Node.Keyspace().Flush(ctx, db)
+	}), nil
+}
+
+// inEpoch returns a task that this node keeps trying at other nodes, although it need not lead any group. It must
+// not outlast the users that have allowed it: see auth.Users.Epoch.
+func (e *Engine) inEpoch(work func(context.Context, *request.Reply) error) task {
+	ctx, cancel := e.Users.InEpoch(e.Ctx)
+	return func(later *request.Reply) error {
+		defer cancel()
+		return work(ctx, later)
+	}
 }
 
 func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, error) {
@@ -82,10 +96,10 @@ func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, err
 		if err != nil {
 			return nil, err
 		}
-		return func(later *request.Reply) error {
+		return e.inEpoch(func(ctx context.Context, later *request.Reply) error {
 			later.W.OK()
-			return e.Node.Keyspace().Flush(e.Ctx, db)
-		}, nil
+			return e.Node.Keyspace().Flush(ctx, db)
+		}), nil
 	}
 	return c.executeListing(r, out)
 }
@@ -101,10 +115,10 @@ func (e *Engine) swapDatabases(r *request.Request, out *request.Reply) (task, er
 		return nil, nil
 	}
 	session := idempotencyKeyOf(r)
-	return func(later *request.Reply) error {
+	return e.inEpoch(func(ctx context.Context, later *request.Reply) error {
 		later.W.OK()
-		return e.Node.Keyspace().SwapDatabases(e.Ctx, a, b, session)
-	}, nil
+		return e.Node.Keyspace().SwapDatabases(ctx, a, b, session)
+	}), nil
 }
 
 // idempotencyKeyOf returns nil if the request has none.
@@ -124,13 +138,13 @@ func (e *Engine) manageFunctions(r *request.Request) task {
 		User:       r.Rights(),
 		ToEachNode: e.Clustered && r.RedisCluster,
 	}
-	return func(later *request.Reply) error {
-		if err := e.Functions.Execute(e.Ctx, later.W, call); err != nil {
+	return e.inEpoch(func(ctx context.Context, later *request.Reply) error {
+		if err := e.Functions.Execute(ctx, later.W, call); err != nil {
 			request.WriteError(later.W, dataset.ClientError(err, request.NoSlot))
 			if call.Session != nil {
 				later.MarkUnrecorded()
 			}
 		}
 		return nil
-	}
+	})
 }

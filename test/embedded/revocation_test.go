@@ -65,8 +65,8 @@ func (r *revocations) logIn(addr, name string, setup ...string) *resptest.Client
 	return resptest.Dial(r.t, addr, append([]string{"AUTH " + name + " old"}, setup...)...)
 }
 
-// revoke makes all revocations in one change. It returns the servers that have not confirmed it.
-func (r *revocations) revoke() (unconfirmed string) {
+// revoke makes all revocations in one change.
+func (r *revocations) revoke() wire.AdminUsersReply {
 	r.t.Helper()
 	users := "user default on nopass ~* &* +@all\nuser other on >old ~* &* +@all\n" +
 		"user limited on >old +@all\nuser rotated on >new ~* &* +@all\n"
@@ -80,7 +80,7 @@ func (r *revocations) revoke() (unconfirmed string) {
 	if err := errors.Join(err, json.Unmarshal(body, &reply)); err != nil {
 		r.t.Fatalf("replace the users: %v", err)
 	}
-	return strings.Join(reply.Unconfirmed, ", ")
+	return reply
 }
 
 // setPathsTo changes the network from the other nodes to a host, and keeps the connections.
@@ -111,7 +111,8 @@ func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
 	listener := resptest.Dial(t, addrOf(0), "SUBSCRIBE news")
 
 	fault()
-	if got := r.revoke(); !strings.HasPrefix(got, unconfirmed) || (got == "") != (unconfirmed == "") {
+	got := strings.Join(r.revoke().Unconfirmed, ", ")
+	if !strings.HasPrefix(got, unconfirmed) || (got == "") != (unconfirmed == "") {
 		t.Errorf("the unconfirmed servers are %q, want %q", got, unconfirmed)
 	}
 	time.Sleep(revocationTime)
@@ -180,6 +181,68 @@ func (r *revocations) hangDisk() {
 	r.diskHangs.Store(true)
 	r.admin.DoAll("SET a 0", "SET b 0", "SCRIPT FLUSH")
 	time.Sleep(5 * time.Second)
+}
+
+func TestRevocation_EndsTheAdministrationThatWaitsAtACutOffNode(t *testing.T) {
+	for name, tc := range map[string]struct {
+		user      string
+		diskHangs bool
+	}{
+		"deleted user":       {"deleted", false},
+		"withdrawn password": {"rotated", false},
+		"hung disk":          {"deleted", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+				addr := addrOf(sickNode)
+				if tc.diskHangs {
+					r.hangDisk()
+				}
+				r.setPathsTo(hostOf(sickNode), simnet.Path{Cut: true})
+				r.revoke()
+				time.Sleep(revocationTime)
+				r.admin.Want("+OK", "SET kept 1")
+				for _, command := range []string{"ACL SETUSER backdoor", "FLUSHALL", "SWAPDB 0 1"} {
+					r.logIn(addr, tc.user).Send(command)
+				}
+				r.logIn(addr, tc.user).Send("FUNCTION LOAD", libraryWithOne)
+				time.Sleep(time.Second)
+				r.setPathsTo(hostOf(sickNode), workingLink)
+				time.Sleep(3 * time.Second)
+				r.diskHangs.Store(false)
+				time.Sleep(10 * time.Second)
+				r.admin.Want(0, "ACL DELUSER backdoor")
+				r.admin.Want(1, "EXISTS kept")
+				r.admin.Want(resptest.Contains("not found"), "FCALL one 0")
+			})
+		})
+	}
+}
+
+func TestRevocation_ReportsAStoppedNode(t *testing.T) {
+	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+		r.kill(sickNode)
+		time.Sleep(revocationTime)
+		reply := r.revoke()
+		if len(reply.Unconfirmed) != 0 || !strings.HasPrefix(strings.Join(reply.Stopped, ""), "node db3") {
+			t.Errorf("%q are unconfirmed and %q stopped, want only db3, as stopped", reply.Unconfirmed, reply.Stopped)
+		}
+	})
+}
+
+func TestRevocation_ReportsADisconnectedRouterUntilItReturns(t *testing.T) {
+	withRevocations(t, clusterversion.Newest, func(_ *testing.T, r *revocations) {
+		r.startRouter()
+		time.Sleep(time.Second) // until it polls all nodes
+		r.setPathsTo(routerHost, simnet.Path{Cut: true})
+		for range 2 {
+			r.admin.Want(resptest.Contains("router "+routerAddr), "ACL DELUSER deleted")
+			time.Sleep(revocationTime)
+		}
+		r.setPathsTo(routerHost, workingLink)
+		time.Sleep(10 * time.Second)
+		r.admin.Want(0, "ACL DELUSER deleted")
+	})
 }
 
 func TestRevocation_HoldsWithoutAMajority(t *testing.T) {

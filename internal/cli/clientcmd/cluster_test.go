@@ -467,6 +467,10 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 	if asked := f.asked(); asked[len(asked)-1].Document != "user ops\n" {
 		t.Errorf("the server got %+v, want the users file in the last request", asked)
 	}
+	f.change(func(f *fakeAdminServer) { f.users.Stopped = []string{"node db3"} })
+	w.run(t, "cluster", "users", "--set", name).want(t, exitOK, "2 users on every running node\n", "~node db3")
+	f.change(func(f *fakeAdminServer) { f.users.Unconfirmed = []string{"node db2"} })
+	w.run(t, "cluster", "users", "--set", name).want(t, exitError, "", "~node db2")
 	w.stdin = " \n"
 	w.run(t, "cluster", "users", "--set", "-").want(t, exitError, "", "~is empty")
 }

@@ -38,11 +38,16 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {
 				return err
 			}
+			where := " on every node"
+			if len(reply.Stopped) > 0 {
+				where = " on every running node"
+				a.tellStopped(reply.Stopped)
+			}
 			if len(reply.Unconfirmed) > 0 {
 				return errors.New(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(reply.Unconfirmed, ", ")))
 			}
 			if file != "" && !a.json {
-				words := countOf(len(reply.Users), "user") + " on every node"
+				words := countOf(len(reply.Users), "user") + where
 				if reply.Open {
 					words += "; clients need no password"
 				}
@@ -56,6 +61,16 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 	}
 	cmd.Flags().StringVar(&file, "set", "", "replace all users by those of `FILE`; - is standard input")
 	return cmd
+}
+
+// tellStopped names the stopped nodes that a change of the users has missed.
+func (a *app) tellStopped(nodes []string) {
+	if a.json {
+		writeJSON(a.Err, map[string]any{"stopped": nodes})
+		return
+	}
+	a.notef("warning: these nodes seem to be stopped, and get the users when they return: %s",
+		resp.OneLine(strings.Join(nodes, ", ")))
 }
 
 // maxDocument limits how much is read. A users file must be smaller.

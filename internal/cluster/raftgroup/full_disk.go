@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -159,11 +160,12 @@ func (w *logWriter) admit(p *Proposal) error {
 const yieldMs = 30_000
 
 // ProposeMeta proposes a command of the meta group. It may use the reserve. Call it only on the loop.
-func (w *logWriter) ProposeMeta(entry []byte) {
+// The command is dropped if ctx ends while it waits for a leader.
+func (w *logWriter) ProposeMeta(ctx context.Context, entry []byte) {
 	if st, ok := w.host.Status(MetaGroup); ok && st.Leads && w.HasBacklog() {
 		return // the proposer will try again
 	}
-	w.host.Propose(Proposal{Group: MetaGroup, Entry: entry})
+	w.host.Propose(Proposal{Group: MetaGroup, Entry: entry, Waiter: cancelable{ctx}})
 }
 
 // mustDrop reports whether a message must be dropped, because the answer needs a record and other

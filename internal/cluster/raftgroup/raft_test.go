@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -254,6 +255,20 @@ func TestRaft_ForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
 	}
 	if n := len(b.r.proposals.queue); n > 30 {
 		t.Errorf("%d wait", n)
+	}
+}
+
+func TestRaft_CanceledProposalIsNotForwardedToALaterLeader(t *testing.T) {
+	b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward = true })
+	ctx, cancel := context.WithCancel(t.Context())
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "canceled"), Waiter: cancelable{ctx}})
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "wanted"), Waiter: cancelable{t.Context()}})
+	b.work()
+	cancel()
+	b.appends(2, 2, 1, 1, 1, 2)
+	b.work()
+	if sent := b.sent(raftpb.MsgProp); len(sent) != 1 || len(sent[0].GetEntries()) != 1 {
+		t.Errorf("the replica has forwarded %v, want only the wanted entry", sent)
 	}
 }
 

@@ -317,3 +317,25 @@ func TestClose_EndsEverythingWithErrClosed(t *testing.T) {
 		t.Errorf("closing twice: %v", err)
 	}
 }
+
+func TestFrames_OfAnEndedEpochAreNotSent(t *testing.T) {
+	b := newBook()
+	epoch, endEpoch := context.WithCancel(t.Context())
+	defer endEpoch()
+	queued := make(chan struct{})
+	a := startNode(t, b, 1, func(o *Options) {
+		o.Epoch = func() context.Context { return epoch }
+		o.Introduce = func(Introduction) error {
+			<-queued
+			endEpoch()
+			return nil
+		}
+	})
+	z := startNode(t, b, 2)
+	a.Send(z.id, []byte("old"))
+	close(queued)
+	sendUntilHeard(t, a, z, "new")
+	if z.count("1: old") > 0 {
+		t.Error("the frame of the ended epoch has arrived")
+	}
+}

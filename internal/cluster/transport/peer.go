@@ -25,7 +25,8 @@ type peer struct {
 
 	ended chan struct{} // guarded by t.mu; closed when the last run has ended
 
-	usage usage // only used by run
+	usage usage           // only used by run
+	epoch context.Context // only used by run; no queued frame is from an earlier Options.Epoch
 
 	version atomic.Uint32 // protocol version of the last handshake; 0: none yet
 
@@ -60,6 +61,9 @@ func (p *peer) run(ctx context.Context) {
 	var pause backoff.Pause
 	pauses := backoff.Bounds{First: t.limits.PauseMin, Last: t.limits.PauseMax}
 	p.usage.at = time.Now()
+	if t.options.Epoch != nil {
+		p.epoch = t.options.Epoch()
+	}
 	for ctx.Err() == nil {
 		addr, ok := t.options.Resolve(p.node)
 		if !ok {
@@ -105,6 +109,7 @@ func (p *peer) connectAndSend(ctx context.Context, addr string) (lasted time.Dur
 	}
 	defer c.release()
 	p.version.Store(uint32(a.version))
+	p.discardEndedEpoch()
 	p.up(addr)
 	if p.t.options.Connected != nil {
 		p.t.options.Connected(p.node)
@@ -126,6 +131,17 @@ func (p *peer) discard(q *queue) bool {
 	frames, _ := q.done()
 	p.dropped.Add(uint64(frames))
 	return frames > 0
+}
+
+// discardEndedEpoch drops the queued frames if some may be from an epoch that has ended.
+func (p *peer) discardEndedEpoch() {
+	if p.epoch == nil || p.epoch.Err() == nil {
+		return
+	}
+	p.epoch = p.t.options.Epoch()
+	if p.discard(&p.queue) && p.t.options.Lost != nil {
+		p.t.options.Lost(p.node)
+	}
 }
 
 // up records a new connection.

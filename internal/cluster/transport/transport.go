@@ -93,6 +93,8 @@ type Options struct {
 	// Introduce, if not nil, runs at both ends of each connection between two members, as the last step of the
 	// handshake. An error closes the connection.
 	Introduce func(Introduction) error
+	// Epoch, if not nil, returns a context whose end invalidates the frames that are waiting for a connection.
+	Epoch func() context.Context
 	// Greeting, if not nil, returns the first frame for each connection that carries frames. The receiver passes
 	// it to CheckGreeting before the Handler, and closes the connection after an error.
 	Greeting      func() []byte

@@ -51,7 +51,7 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 	}()
 	for {
 		entry := append(le.AppendUint64(nil, uint64(r.now())), b...)
-		r.loop.Do(func() { r.loop.ProposeMeta(entry) })
+		r.loop.Do(func() { r.loop.ProposeMeta(ctx, entry) })
 		select {
 		case <-time.After(time.Second):
 			// Propose it again, because a forwarded proposal can be lost. The id ensures that it counts only once.

@@ -151,6 +151,7 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	}
 	if n.Trust != nil {
 		o.Introduce = n.Trust.introduce
+		o.Epoch = n.Trust.users.Epoch
 	}
 	o.Connected = n.gossip.greet
 	o.ManyPeers = n.gossip.relay.large.Load

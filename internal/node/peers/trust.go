@@ -43,6 +43,7 @@ type Users interface {
 	Newest() wire.UsersUpdate
 	Updated() <-chan struct{}
 	Expired(revision uint64) bool
+	Epoch() context.Context
 }
 
 // Trust keeps the users of the peers current, and disconnects the peers that are outdated or removed. It is safe
@@ -213,43 +214,44 @@ func (t *Trust) startCall(ctx context.Context, calls *sync.WaitGroup, peer ring.
 }
 
 // Confirm waits until all members have a revision of the users, or ctx ends. It returns the names of those that
-// may still use an earlier one.
-func (t *Trust) Confirm(ctx context.Context, revision uint64) (unconfirmed []string) {
+// may still use an earlier one, and of those that seem to be stopped. A node that starts lets no client in until a
+// majority has confirmed its users.
+func (t *Trust) Confirm(ctx context.Context, revision uint64) (unconfirmed, stopped []string) {
 	view := t.Meta.View()
-	names := make([]string, len(view.Members))
+	errs := make([]error, len(view.Members))
 	var all sync.WaitGroup
 	for i, m := range view.Members {
-		if m.ID == t.Network.Self() || m.State == meta.Removed {
-			continue
+		if m.ID != t.Network.Self() && m.State != meta.Removed {
+			all.Go(func() { errs[i] = t.await(ctx, m.ID, revision) })
 		}
-		all.Go(func() {
-			if !t.await(ctx, m.ID, revision) {
-				names[i] = fmt.Sprintf("node %s (%s)", view.NameOf(&m), m.Addr)
-			}
-		})
 	}
 	all.Wait()
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	for i, m := range view.Members {
+		name := fmt.Sprintf("node %s (%s)", view.NameOf(&m), m.Addr)
+		if isAbsent(errs[i]) {
+			stopped = append(stopped, name)
+		} else if errs[i] != nil {
+			unconfirmed = append(unconfirmed, name)
+		}
+	}
+	return unconfirmed, stopped
 }
 
-// await returns true when a peer has confirmed a revision, or is not running. A node that starts lets no client
-// in until a majority has confirmed its users.
-func (t *Trust) await(ctx context.Context, peer ring.NodeID, revision uint64) bool {
+// await calls a peer until it has confirmed a revision. It returns an error if ctx ends or the peer is absent.
+func (t *Trust) await(ctx context.Context, peer ring.NodeID, revision uint64) error {
 	for t.revisionOf(peer) < revision {
-		if ctx.Err() != nil {
-			return false
+		if err := ctx.Err(); err != nil {
+			return err
 		}
 		err := t.call(ctx, peer)
 		if isAbsent(err) && !slices.Contains(t.Network.Introduced(), peer) {
-			t.Logger.Warn("a node has not confirmed the users, and seems to be stopped",
-				"peer", t.Meta.NameOf(peer), "err", err)
-			break
+			return err
 		}
 		if t.revisionOf(peer) < revision {
 			timeutil.Sleep(ctx, confirmPause)
 		}
 	}
-	return true
+	return nil
 }
 
 // isAbsent reports whether a call has found no process, or another node, at the address of a peer.

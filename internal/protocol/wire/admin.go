@@ -508,6 +508,8 @@ type AdminUsersReply struct {
 	Changed  bool   `json:"changed"`
 	// Unconfirmed names the servers that may still have earlier users, if the request has a document.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// Stopped names the nodes that could not confirm the document because their ports refuse connections.
+	Stopped []string `json:"stopped,omitempty"`
 	// The next three are empty if the request has Seen.
 	Users   []AdminUser `json:"users"`
 	Summary string      `json:"summary"` // for people: the users who can log in

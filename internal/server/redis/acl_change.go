@@ -98,7 +98,7 @@ func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 		if err := change(ctx, w, users, by); err != nil {
 			return err
 		}
-		if servers := s.shared.ConfirmUsers(ctx); len(servers) > 0 {
+		if servers, _ := s.shared.ConfirmUsers(); len(servers) > 0 {
 			return resp.Err(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(servers, ", ")))
 		}
 		return nil

@@ -34,7 +34,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 		return nil, s.UnlessRemoved(err)
 	}
 	if r.Document != "" {
-		reply.Unconfirmed = s.ConfirmUsers(ctx)
+		reply.Unconfirmed, reply.Stopped = s.ConfirmUsers()
 	}
 	return json.Marshal(reply)
 }

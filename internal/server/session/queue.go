@@ -109,8 +109,8 @@ func (s *Session) beginPending(w *PendingReply) {
 // returns an error, that is the reply.
 func (s *Session) InBackground(work func(ctx context.Context, w *resp.Writer) error) *PendingReply {
 	w := s.NewPendingReply()
+	ctx, cancel := s.Shared.Users.InEpoch(s.Shared.Ctx)
 	s.Shared.Background.Go(func() {
-		ctx, cancel := context.WithCancel(s.Shared.Ctx)
 		defer cancel()
 		defer context.AfterFunc(s.authorized, cancel)()
 		if err := work(ctx, &w.Buf); err != nil {

@@ -47,7 +47,7 @@ type Options struct {
 	// ProofAge returns how long ago this process has last reached a working leader; nil: always 0.
 	ProofAge func() time.Duration
 	// ConfirmNodes is peers.Trust.Confirm. It is nil without peers.
-	ConfirmNodes func(ctx context.Context, revision uint64) (unconfirmed []string)
+	ConfirmNodes func(ctx context.Context, revision uint64) (unconfirmed, stopped []string)
 	// RouterID identifies a process without a node: 32 hexadecimal digits, new at each start.
 	RouterID string
 	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
