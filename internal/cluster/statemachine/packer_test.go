@@ -53,13 +53,13 @@ func TestClassify_GivesTraitsOnlyToSplitsAndMessages(t *testing.T) {
 		"set:a:1":             {},
 		"prepare 1.1 set:a:1": {Urgent: true},
 		"finish 1.1 commit":   {Urgent: true, Essential: true},
-		"fence 2":             {Urgent: true, Essential: true},
+		"fence 2":             {Urgent: true, Essential: true, Durable: true},
 	} {
 		if got := Classify(g.entry(line)); got != want {
 			t.Errorf("%s: %+v, want %+v", line, got, want)
 		}
 	}
-	if got := Classify(command.AppendSplit(command.Begin(nil), command.Split{At: 1, Into: 1})); got != (raftgroup.Traits{Exclusive: true}) {
+	if got := Classify(command.AppendSplit(command.Begin(nil), command.Split{At: 1, Into: 1})); got != (raftgroup.Traits{Exclusive: true, Durable: true}) {
 		t.Errorf("a split: %+v", got)
 	}
 }

@@ -63,7 +63,7 @@ func matchOne(reply string, want any) bool {
 	case nil:
 		return r.Null && r.Kind != '*'
 	case int, int64, uint64:
-		return r.Kind == ':' && fmt.Sprint(r.N) == fmt.Sprint(want)
+		return r.Kind == ':' && fmt.Sprint(r.N) == fmt.Sprintf("%v", want)
 	case string:
 		return matchText(r, want)
 	case []any:

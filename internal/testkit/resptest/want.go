@@ -15,7 +15,7 @@ import (
 func Check(t testing.TB, replies string, want ...any) {
 	t.Helper()
 	if !Match(replies, want...) {
-		t.Fatalf("got the replies %.400q, want %.400s", replies, fmt.Sprint(want))
+		t.Fatalf("got the replies %.400q, want %.400s", replies, fmt.Sprintf("%v", want))
 	}
 }
 
@@ -28,7 +28,7 @@ func (c *Client) Want(want any, command ...any) {
 func (c *Client) check(command []any, reply string, want any) {
 	c.T.Helper()
 	if !Match(reply, want) {
-		c.T.Fatalf("%.200s returned %.400q, want %.400s", fmt.Sprint(command), reply, fmt.Sprint(want))
+		c.T.Fatalf("%.200s returned %.400q, want %.400s", fmt.Sprintf("%v", command), reply, fmt.Sprint(want))
 	}
 }
 
@@ -56,7 +56,7 @@ func (c *Client) Int(command ...any) int {
 	reply := c.Do(command...)
 	n, err := strconv.Atoi(Format(reply))
 	if err != nil {
-		c.T.Fatalf("%.200s returned %.400q, want a number", fmt.Sprint(command), reply)
+		c.T.Fatalf("%.200s returned %.400q, want a number", fmt.Sprintf("%v", command), reply)
 	}
 	return n
 }
@@ -110,7 +110,7 @@ func (c *Client) Words(command ...any) string {
 func (c *Client) WantWords(want string, command ...any) {
 	c.T.Helper()
 	if got := c.Words(command...); got != want {
-		c.T.Fatalf("%.200s returned %.400q, want %.400q", fmt.Sprint(command), got, want)
+		c.T.Fatalf("%.200s returned %.400q, want %.400q", fmt.Sprintf("%v", command), got, want)
 	}
 }
 
