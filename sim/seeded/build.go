@@ -85,7 +85,7 @@ func build(ctx context.Context, env, tags []string, replace map[string]string, a
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s with the seeded runtime: %w\n%s", args[len(args)-1], err, text)
 	}
-	return sources.Track("", "-tags", strings.Join(tags, ","), args[len(args)-1])
+	return sources.TrackLike(cmd, "-tags", strings.Join(tags, ","), args[len(args)-1])
 }
 
 // awaitOtherBuilds returns a lock that makes other builds wait; nil if there can be none. Go's cache shares only

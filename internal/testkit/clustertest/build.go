@@ -79,7 +79,7 @@ func build(name, source string) (string, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./%s: %w\n%s", source, err, out)
 	}
-	return path, sources.Track(cmd.Dir, "-tags", tags, "./"+source)
+	return path, sources.TrackLike(cmd, "-tags", tags, "./"+source)
 }
 
 // buildOnce returns a function that builds a program at its first call.

@@ -25,10 +25,18 @@ const inputs = `{{if and .Module .Module.Main}}{{println .Dir}}{{println .Module
 // args are build flags and packages for go list, which runs in dir. Call it from a test, not from
 // TestMain, whose files the cache does not record.
 func Track(dir string, args ...string) error {
+	goCommand := exec.Command("go")
+	goCommand.Dir = dir
+	return TrackLike(goCommand, args...)
+}
+
+// TrackLike is [Track] with the toolchain, folder and environment of another go command.
+func TrackLike(goCommand *exec.Cmd, args ...string) error {
 	os.Getenv("GOFLAGS") // the cache records variables too, and this one can replace files
-	list := exec.Command("go", "list", "-deps", "-f", inputs)
+	list := exec.Command(goCommand.Path, "list", "-deps", "-race=false", "-buildvcs=false", "-f", inputs)
 	list.Args = append(list.Args, args...)
-	list.Dir = dir
+	list.Dir = goCommand.Dir
+	list.Env = goCommand.Env
 	list.Stderr = os.Stderr
 	paths, err := list.Output()
 	if err != nil {
