@@ -164,7 +164,7 @@ var provenElsewhere = map[string]string{
 	"client|pause": "TestClientPause_StopsWritesAtEveryNodeAndRouter", "client|unpause": "the same",
 	"script|kill": "TestScriptKill_WorksAtAnyPort", "function|kill": "the same",
 	"publish": "pubsub_test.go", "spublish": "the same", "function|restore": "functions_test.go",
-	"acl|load": "users_test.go", "sentinel|failover": "sentinel_test.go", "sync": "internal/server/sync_test.go",
+	"acl|load": "users_test.go", "sentinel|failover": "sentinel_test.go", "sync": "test/tools/lead_test.go",
 	"ft.alter": "search_definitions_test.go", "ft.drop": "the same",
 	"ft.aliasadd": "the same", "ft.aliasupdate": "the same", "ft.aliasdel": "the same",
 	"config|rewrite": "TestBroadcast_NamesAServerThatItCannotReach",

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
 var older = flag.String("older", "", "a checkout of the previous release, with its three programs built in it")
@@ -36,7 +38,7 @@ func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
 	p.upgradeStandby()
 	acknowledged := load.stop()
 
-	p.sh(operator, "vega-client cluster status --wait | grep 'cluster version 2'")
+	p.sh(operator, fmt.Sprintf("vega-client cluster status --wait | grep 'cluster version %d'", clusterversion.Newest))
 	p.sh(operator, "vega-client cluster verify")
 	p.sh(operator, "vega-client cluster users | grep added")
 	p.expectOrders("the cluster", "10.0.0.1", acknowledged)
