@@ -50,6 +50,7 @@ type Limiter struct {
 	Refused   atomic.Uint64 // counts the writes that were refused at the memory limit
 
 	tables Partitions
+	room   wantedRoom // see EvictsFor
 
 	// Bytes that writes will add: proposed entries, their computed results, and running scripts.
 	proposed, computed, scripts atomic.Int64

@@ -238,6 +238,30 @@ func TestIntake_TakesTheWritesInFlightEvenWhilePaused(t *testing.T) {
 	}
 }
 
+func TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode(t, testLimit)
+		n.fill("key", testLimit/10*9)
+		want := func(when string, bytes int64, want bool) {
+			t.Helper()
+			if got := n.EvictsFor(bytes); got != want || (n.Flags() == peers.OverMemory) != want {
+				t.Fatalf("%s: EvictsFor = %v with the flags %b, want %v", when, got, n.Flags(), want)
+			}
+			time.Sleep(time.Second)
+		}
+		want("without eviction", testLimit, false)
+		n.Evictor.SetEviction("allkeys-lru")
+		want("the replica fits", testLimit/10, false)
+		for evicted := range int64(30) {
+			want("the replica shrinks", testLimit-evicted, true)
+		}
+		for range roomTimeout/time.Second - 1 {
+			want("it has just stopped shrinking", testLimit, true)
+		}
+		want("eviction frees nothing", testLimit, false)
+	})
+}
+
 func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	a := n.NewAdmission(n, types.Table())

@@ -35,6 +35,9 @@ func (l *Limiter) Flags() (flags uint16) {
 	if l.Clients.full() {
 		flags |= peers.RepliesFull
 	}
+	if l.room.active() {
+		flags |= peers.OverMemory
+	}
 	if l.Expiry.pending() || !l.over() {
 		return flags
 	}

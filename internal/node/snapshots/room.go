@@ -91,6 +91,10 @@ func (r *Receiver) HandleRoom(_ context.Context, request *RoomRequest) (any, err
 	if request.Optional && !paused {
 		return roomReply{}, nil // a snapshot does not help with a bad disk
 	}
+	isNew := !partitions.OfGroup(request.Group).Raft().Readable()
+	if isNew && partitions.Limiter.EvictsFor(request.Bytes) {
+		return roomReply{}, nil
+	}
 	if r.admit(request.Group, request.Bytes) == memory.ErrNoRoom {
 		return roomReply{}, nil
 	}
