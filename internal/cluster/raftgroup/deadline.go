@@ -25,7 +25,11 @@ func (r *replica) expireStalled() {
 	}
 	q.stalledMs += h.o.TickMs // ticks do not count a pause of the process
 	timeoutMs := h.o.RequestTimeout.Milliseconds()
-	if timeoutMs > 0 && q.stalledMs > timeoutMs+q.bytes()/slowDiskBytesPerMs {
+	bytesPerMs := int64(slowDiskBytesPerMs)
+	if len(r.conf.Voters) > 1 && r.commit == r.applied { // the entries may still be on a slow network
+		bytesPerMs = slowestBytesPerMs
+	}
+	if timeoutMs > 0 && q.stalledMs > timeoutMs+q.bytes()/bytesPerMs {
 		q.stalledMs = 0
 		r.abandonProposals()
 	}
