@@ -42,6 +42,9 @@ func (n *Node) Facts() stats.Facts {
 	f.Node.UsersFileRefused = n.users.Known() && n.users.Problem() != ""
 	f.Archive = n.archiveFacts()
 	f.Server = srv.Server
+	if !n.cfg.simulated() { // a measurement differs from run to run
+		f.Server.Resident = n.server.Resident(f.Memory)
+	}
 	f.Commands = srv.Commands
 	f.Indexes = srv.Indexes
 	f.Server.CertificateExpiry = n.certificateExpiry()

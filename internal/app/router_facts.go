@@ -64,6 +64,9 @@ func (r *Router) Facts() RouterFacts {
 	f.Router.Addr = st.Addr
 	f.Router.StartedAt = st.StartedAt
 	f.Server.CertificateExpiry = r.certificateExpiry()
+	if !r.simulated { // a measurement differs from run to run
+		f.Server.Resident = r.server.Resident(stats.Memory{})
+	}
 	if v := r.proxy.View(); v != nil {
 		f.Cluster = &routerCluster{
 			ID: v.ClusterID, Epoch: v.Epoch, Nodes: v.Nodes, NodesDown: v.NodesDown,

@@ -61,6 +61,8 @@ func (c *Collector) Stats() stats.Facts {
 		Node: c.Identity,
 		Memory: stats.Memory{
 			UsedBytes: limiter.Usage.Data(), LimitBytes: limiter.Usage.Limit(), RefusedWrites: limiter.Refused.Load(),
+			AllocatedBytes: limiter.Usage.Used(), TableBytes: limiter.Usage.Resident(),
+			IndexBytes: limiter.Usage.IndexBytes(),
 		},
 		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // not null in JSON
 		Snapshot: c.Snapshots.Status(),

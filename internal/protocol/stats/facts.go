@@ -80,6 +80,22 @@ type Memory struct {
 	UsedBytes     int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by data."`
 	LimitBytes    int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data; 0: no limit."`
 	RefusedWrites uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Writes refused because of the memory limit."`
+
+	// The node's input for Resident: see store.Memory.
+	AllocatedBytes int64 `json:"-"`
+	TableBytes     int64 `json:"-"`
+	IndexBytes     int64 `json:"-"`
+}
+
+// Resident divides the physical memory of a process into parts, in bytes.
+type Resident struct {
+	Data     int64 `json:"data" metric:"memory_resident_bytes part=data" help:"Physical memory of the process, by what it is used for."`
+	Retained int64 `json:"retained" metric:"memory_resident_bytes part=retained"` // for views and splits, or not freed yet
+	Free     int64 `json:"free" metric:"memory_resident_bytes part=free"`         // within the tables
+	Indexes  int64 `json:"indexes" metric:"memory_resident_bytes part=indexes"`
+	Buffers  int64 `json:"buffers" metric:"memory_resident_bytes part=buffers"`
+	Runtime  int64 `json:"runtime" metric:"memory_resident_bytes part=runtime"` // the rest of Go's memory
+	Code     int64 `json:"code" metric:"memory_resident_bytes part=code"`
 }
 
 // Log is the state of the log. All fields are zero if there is none.
@@ -143,6 +159,7 @@ type Server struct {
 	SlowCommands  uint64            `json:"slow_commands_total" metric:"slow_commands_total" help:"Commands that took 100 ms or more. The log and the console name them."`
 	Hits          uint64            `json:"hits_total" metric:"lookup_hits_total" help:"Reads that found their key."`
 	Misses        uint64            `json:"misses_total" metric:"lookup_misses_total" help:"Reads that did not find their key."`
+	Resident      Resident          `json:"resident_bytes"`
 	// CertificateExpiry has an entry for each port with TLS: "data", "peer".
 	CertificateExpiry map[string]time.Time `json:"certificate_expiry" metric:"tls_certificate_expiry_timestamp_seconds port" help:"Expiry time of the TLS certificate in use, by port."`
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -362,6 +363,7 @@ func infoErrorStats(s infoView, b *infoText) {
 func infoMemory(s infoView, b *infoText) {
 	st := s.Local.Stats().Memory
 	m := s.memoryFigures()
+	resident := s.Resident(st)
 	scripts, size := s.Scripts.Cached()
 	b.Add(
 		"used_memory", st.UsedBytes,
@@ -389,6 +391,13 @@ func infoMemory(s infoView, b *infoText) {
 		"output_held", s.Unsent.Load(),
 		"buffers_used", s.Buffers.Used(),
 		"buffer_limit", s.Buffers.Limit(),
+		"resident_data", resident.Data,
+		"resident_retained", resident.Retained,
+		"resident_free", resident.Free,
+		"resident_indexes", resident.Indexes,
+		"resident_buffers", resident.Buffers,
+		"resident_runtime", resident.Runtime,
+		"resident_code", resident.Code,
 	)
 }
 
@@ -416,7 +425,7 @@ func (s *Service) memoryFigures() memoryFigures {
 	var rt runtime.MemStats
 	runtime.ReadMemStats(&rt)
 	m := memoryFigures{heap: int64(rt.HeapAlloc)}
-	m.resident = max(metrics.ResidentBytes(), s.Local.Stats().Memory.UsedBytes)
+	m.resident = max(footprint.Measure().Resident(), s.Local.Stats().Memory.UsedBytes)
 	m.peak = max(metrics.PeakBytes(), m.resident)
 	return m
 }

@@ -97,3 +97,29 @@ func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
 	}
 	mustCheck(t, tab)
 }
+
+func TestResident_FollowsTheHeapsAndEndsAtZero(t *testing.T) {
+	mem := NewMemory(0)
+	tab := New(Options{Memory: mem})
+	check := func(after string) {
+		t.Helper()
+		if st := tab.Stats(); mem.Resident() != st.Held+st.Dirty {
+			t.Errorf("after %s, Resident() = %d, want %d", after, mem.Resident(), st.Held+st.Dirty)
+		}
+	}
+	putList(tab, "list", 3000)
+	for _, size := range []int{10, 50_000, 2_000_000, 1_000_000, 1_500_000, 100, 700_000} {
+		withKey(tab, "s", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, size), Meta{}) })
+		check("a write")
+	}
+	view := tab.NewView()
+	deleteKey(tab, "list")
+	view.Close()
+	tab.Compact()
+	check("a view and a compaction")
+	putList(tab, "list", 3000)
+	deleteKey(tab, "list")
+	tab.FreeGarbage()
+	tab.Close()
+	check("Close")
+}

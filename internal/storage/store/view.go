@@ -285,6 +285,7 @@ func (v *stripeView) extend(n int) []byte {
 			b.size = max(savedSize, int(pageRound(uint64(n))))
 			b.p = v.stripe.table.src.alloc(uintptr(b.size))
 			v.shard.mem.add(int64(b.size))
+			v.shard.mem.addResident(int64(b.size))
 		}
 		v.queue = append(v.queue, b)
 		last++
@@ -300,6 +301,7 @@ func (v *stripeView) free(b saved) {
 	if b.p != nil {
 		v.stripe.table.src.free(b.p, uintptr(b.size))
 		v.shard.mem.add(-int64(b.size))
+		v.shard.mem.addResident(-int64(b.size))
 	}
 }
 

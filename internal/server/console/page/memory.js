@@ -1,8 +1,8 @@
-// Where the memory goes: a tree of prefixes and the biggest keys. The page scans a limited number of keys, and only on request.
-import { databases, h, put, table } from './dom.js';
+// Where the memory goes: the parts of the process, a tree of prefixes and the biggest keys. The page scans a limited number of keys, and only on request.
+import { databases, h, put, renew, table } from './dom.js';
 import { bytes, count, counted, percent } from './format.js';
 import { call, decode, literal, patternOf, pipeline, raw, readable } from './redis.js';
-import { state, total } from './state.js';
+import { nameOf, state, total } from './state.js';
 
 // One click measures about keysPerClick keys, in at most stepsPerClick steps. The page keeps at most keysMost.
 const keysPerClick = 10000, stepsPerClick = 100, keysMost = 200000, perStep = 500, listed = 25;
@@ -11,11 +11,26 @@ const pattern = h('input', { type: 'search', placeholder: 'All keys, or a patter
 const database = databases(), status = h('div', { class: 'foot scanned', role: 'status' });
 const tree = h('section', { class: 'card tree', hidden: true }), biggest = h('section', { class: 'card biggest', hidden: true });
 
+const resident = h('section', { class: 'card resident' });
+const parts = { data: 'keys and values', indexes: 'search indexes', retained: 'snapshots and deleted values', free: 'free space in tables', buffers: 'clients and scripts', runtime: 'logs and Go runtime', code: 'program code' };
+
+export function show() {
+  const { node, server } = state.live.facts, sizes = server.resident_bytes, sum = total(Object.values(sizes));
+  const segment = part => {
+    const e = h('i', { 'data-part': part, title: parts[part] });
+    e.style.width = `${sizes[part] / sum * 100}%`;
+    return e;
+  };
+  renew(resident, h('h2', {}, `${nameOf(node.node_id)} uses ${bytes(sum)}`),
+    h('div', { 'aria-hidden': 'true' }, Object.keys(parts).map(segment)),
+    h('ul', {}, Object.entries(parts).map(([part, name]) => h('li', {}, h('i', { 'data-part': part }), `${name} `, h('b', {}, bytes(sizes[part]))))));
+}
+
 export function open(page) {
   if (page.firstChild) return;
-  if (!state.live.rights.read) { put(page, h('p', { class: 'none' }, 'The console shows statistics only: see the setting console.')); return; }
+  if (!state.live.rights.read) { put(page, resident, h('p', { class: 'none' }, 'The console shows statistics only: see the setting console.')); return; }
   put(page, h('div', { class: 'bar' }, h('h1', {}, 'Memory'), h('form', { class: 'search', onsubmit: e => { e.preventDefault(); begin(); } }, pattern, database, h('button', { class: 'main' }, 'Measure'))),
-    status, h('div', { class: 'two' }, tree, biggest));
+    resident, status, h('div', { class: 'two' }, tree, biggest));
   put(status, h('p', { class: 'none' }, `Measure reads the names and sizes of about ${count(keysPerClick)} keys, and shows the memory by prefix and the biggest keys.`));
 }
 

@@ -1,0 +1,2 @@
+// Package footprint measures the memory of the whole process.
+package footprint
