@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -51,6 +52,8 @@ type Config struct {
 	// Machine replaces the disk, the clock and the network. It is for simulations in this module. With
 	// their own disk, they may also use settings outside their limits. nil: the real ones.
 	Machine *node.Machine
+	// Budget is the memory of the whole process. vega-server sets it. Other programs leave it nil.
+	Budget *footprint.Budget
 }
 
 // DefaultConfig returns the configuration that vega-server has without flags: a

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/engine"
@@ -43,6 +44,7 @@ type Config struct {
 	OnRewrite        func(now *config.Server) error
 	OnWaitForCluster func()
 	Machine          *node.Machine
+	Budget           *footprint.Budget
 }
 
 // simulated reports whether the node runs in the simulator, which replaces the disk too.
@@ -152,6 +154,7 @@ func (n *Node) open() error {
 		Local:           local.New(n.node, n.node.PartitionSet().Reader, n.node.TopologyCache()),
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Live:            n.live,
+		Budget:          n.cfg.Budget,
 		UserManager:     n.users,
 		ConfirmNodes:    confirmNodes,
 		Removal:         n.removal,
@@ -187,6 +190,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		Partitions:         c.Partitions,
 		Durability:         durability(c.Fsync),
 		MemoryLimit:        c.MemoryLimit,
+		Budget:             c.Budget,
 		MaxRecordBytes:     maxRecordBytes(&c.Server),
 		LogSegmentBytes:    c.LogSegmentBytes,
 		LogQueueBytes:      c.LogQueueBytes,

@@ -118,7 +118,7 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 			evicted += other.set.Limiter.Evictor.Evicted.Load()
 		}
 		if data := n.set.Limiter.Usage.Data(); (evicted > 0 && data < cacheLimit/10*9) ||
-			data > memory.Ceiling(cacheLimit) {
+			data > cacheLimit*5/4 {
 			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)
 		}
 	}
@@ -262,7 +262,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 			for _, o := range outcomes {
 				<-o.done
 			}
-			if data := n.set.Limiter.Usage.Data(); data > memory.Ceiling(cacheLimit) {
+			if data := n.set.Limiter.Usage.Data(); data > cacheLimit*5/4 {
 				t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
 			}
 			for i := range 100 {

@@ -125,7 +125,8 @@ func (n *Node) makeParts(boot uint64) {
 	o.Logger = n.logger
 	n.sideloaded = sideload.New()
 	n.set = partition.NewSet(partition.Config{
-		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit), Clock: &n.now, Standby: &n.standby,
+		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit).Within(o.Budget),
+		Clock: &n.now, Standby: &n.standby,
 		Raft: o.hasPeerAddr(), Founding: o.Partitions, MaxPartitions: maxPartitions,
 		Timeline: n.timeline, Persistent: n.dir != nil, Restarted: n.dir != nil && !n.dir.Created,
 		Policy: o.Durability, MaxRecordBytes: o.MaxRecordBytes,

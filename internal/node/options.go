@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -67,6 +68,8 @@ type Options struct {
 
 	CPUs       int // sets the default number of partitions; 0: GOMAXPROCS
 	Durability wal.SyncPolicy
+
+	Budget *footprint.Budget // the memory of the process; nil: no limit
 
 	MemoryLimit      int64 // bytes of data; 0: no limit
 	MaxValueBytes    int64 // of a string or element in the file of Import; 0: command.MaxValueBytes

@@ -122,7 +122,7 @@ var mayImport = map[string]string{
 	"protocol/stats": "base/...",
 	"protocol/wire":  "base/... protocol/stats",
 	"protocol/...":   "base/... protocol/wire",
-	"base/...":       "base/database base/invariants base/mutant base/timeutil base/vfs",
+	"base/...":       "base/database base/footprint base/invariants base/mutant base/timeutil base/vfs",
 	"base/testnet":   "base/network",
 
 	// Tools work as clients, or on the files of a backup.

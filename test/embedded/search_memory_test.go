@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -60,7 +59,7 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 				c.writeBurst("a", burst.documents, burst.words)
 				expectOOM()
 				const oneStep = 64 << 10
-				if bytes := server.IndexBytes(); bytes > memory.Ceiling(searchMemoryLimit)+oneStep {
+				if bytes := server.IndexBytes(); bytes > searchMemoryLimit*5/4+oneStep {
 					c.t.Errorf("the index has %d bytes, want at most 125 %% of %d", bytes, searchMemoryLimit)
 				}
 

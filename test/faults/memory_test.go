@@ -57,7 +57,9 @@ func startMeasured(t *testing.T, nodes int) *measured {
 	}
 	c := clustertest.Start(t,
 		clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Fsync: "never", Args: smallMemory})
-	m := &measured{t: t, node: c.Node(1), most: settings.MostMemory(), single: nodes == 1}
+	const codeBytes = 80 << 20 // with garbage that a busy processor collects late
+	most := 2*settings.MemoryLimit + settings.HeapBytes() + codeBytes
+	m := &measured{t: t, node: c.Node(1), most: most, single: nodes == 1}
 	m.addr = m.node.Addr
 	m.lastError.Store(new(error))
 	t.Cleanup(func() { t.Logf("at most %d MiB were resident, of %d", m.highest>>20, m.most>>20) })

@@ -3,6 +3,8 @@ package budget
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
 // Small is the number of bytes up to which an Account may use the reserve.
@@ -10,8 +12,9 @@ const Small = 64 << 10
 
 // Budget is a number of bytes in use, and its limit. It is safe for concurrent use.
 type Budget struct {
-	limit func() int64
-	used  atomic.Int64
+	limit   func() int64
+	process *footprint.Budget // may be nil
+	used    atomic.Int64
 }
 
 // New returns an unused budget. limit returns the current limit in bytes, and must be fast.
@@ -19,6 +22,16 @@ func New(limit func() int64) *Budget { return &Budget{limit: limit} }
 
 // Limit returns the current limit in bytes.
 func (b *Budget) Limit() int64 { return b.limit() }
+
+// Within makes b a part of the budget of the process, and returns b. Call it before any other method.
+func (b *Budget) Within(process *footprint.Budget) *Budget {
+	b.process = process
+	process.TrackBuffers(b.Used)
+	return b
+}
+
+// Capacity returns the part of the limit for which the process has memory now.
+func (b *Budget) Capacity() int64 { return min(b.limit(), b.process.BufferRoom()) }
 
 // Used returns the bytes in use. They exceed the limit only after Add, or after the limit was lowered.
 func (b *Budget) Used() int64 { return b.used.Load() }
@@ -39,7 +52,7 @@ func (b *Budget) Add(n int) { b.used.Add(int64(n)) }
 func (b *Budget) Give(n int) { b.used.Add(-int64(n)) }
 
 func (b *Budget) unreserved() int64 {
-	limit := b.limit()
+	limit := b.Capacity()
 	return limit - limit/8
 }
 
@@ -82,7 +95,7 @@ func (a *Account) take(n int, reserve bool) bool {
 	defer a.mu.Unlock()
 	limit := a.budget.unreserved()
 	if reserve || int64(n) <= Small-a.held.Load() {
-		limit = a.budget.Limit()
+		limit = min(a.budget.Limit(), 2*a.budget.Capacity()) // the capacity may have fallen below the use
 	}
 	if a.closed || !a.budget.takeUpTo(int64(n), limit) {
 		return false

@@ -22,27 +22,13 @@ func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 	return from
 }
 
-func TestFitContainer_MakesAllDefaultLimitsFitTogether(t *testing.T) {
-	for bytes := int64(384 << 20); bytes <= 1<<40; bytes += bytes / 7 {
-		c := Default()
-		c.FitContainer(bytes, originsOf(t, ServerTable()))
-		if most := c.MostClusterMemory(); most > bytes {
-			t.Errorf("in a container of %d MiB, the limits add up to %d MiB", bytes>>20, most>>20)
-		}
-		router := DefaultRouter()
-		router.Front.FitBuffers(bytes/2, originsOf(t, RouterTable(), "--cluster", "127.0.0.1:8342"))
-		if most := router.HeapBytes() + codeBytes; most > bytes && bytes >= 512<<20 {
-			t.Errorf("in a container of %d MiB, the limits of a router add up to %d MiB", bytes>>20, most>>20)
-		}
-	}
-}
-
-// The table in docs/operations.md shows these figures.
+// docs/operations.md gives these shares.
 func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
 	for container, want := range map[int64][5]int64{
-		512:   {101, 64, 32, 16, 4},
-		2048:  {587, 256, 128, 64, 16},
-		16384: {6912, 1024, 256, 64, 64},
+		256:   {154, 32, 16, 8, 4},
+		512:   {359, 64, 32, 16, 4},
+		2048:  {1536, 256, 128, 64, 16},
+		16384: {12288, 1024, 256, 64, 64},
 	} {
 		c := Default()
 		c.FitContainer(container<<20, originsOf(t, ServerTable()))

@@ -1,49 +1,33 @@
 package config
 
-// programBytes is the memory of the program itself: its code, the Go runtime, and the tables and
-// buffers of a process without data and clients. codeBytes is the part above the garbage
-// collector's soft limit: the code, and garbage that a busy processor collects late.
 const (
-	programBytes = 128 << 20
-	codeBytes    = 80 << 20
+	runtimeBytes  = 48 << 20 // Go's memory in a process without data and clients, with room for garbage
+	minQueueBytes = 4 << 20  // of a queue for the messages between nodes
 )
 
-// MostMemory returns the most resident memory of a single node in bytes, if it has a memory-limit.
-// docs/operations.md explains the terms.
-func (c *Server) MostMemory() int64 { return 2*c.MemoryLimit + c.HeapBytes() + codeBytes }
-
-// MostClusterMemory is MostMemory for a node of a cluster that has one slow peer.
-func (c *Server) MostClusterMemory() int64 {
-	const replicationQueues = 10
-	raftLogs := min(c.MemoryLimit/8, maxRaftLogBytes)
-	return c.MostMemory() + raftLogs + replicationQueues*max(c.LogQueueBytes, minQueueBytes)
-}
-
-const (
-	minQueueBytes   = 4 << 20   // of a queue for the messages between nodes
-	maxRaftLogBytes = 256 << 20 // that all Raft groups keep in memory for slow followers
-)
-
-// HeapBytes returns the part of MostMemory that Go's garbage collector manages. The log has two
+// HeapBytes returns the most memory that these settings let Go's runtime use. The log has two
 // queues: one is filled while the other is written. Each takes at least one write of any size.
 func (c *Server) HeapBytes() int64 {
 	const most = maxSize / 4 // so that no sum overflows
 	buffers := min(c.BufferLimit, most)
 	idleBuffers := buffers / 4
 	changeLog := min(4*max(c.LogQueueBytes, minQueueBytes), 128<<20)
-	return buffers + idleBuffers + 2*max(c.LogQueueBytes, c.MaxValueBytes) + changeLog + programBytes - codeBytes
+	return buffers + idleBuffers + 2*max(c.LogQueueBytes, c.MaxValueBytes) + changeLog + runtimeBytes
 }
 
-// FitContainer lowers the limits that were not set, so that MostClusterMemory fits into a container
-// of this size in bytes. The data gets what the other limits leave, but at least an eighth. A standalone node gets
-// the same limits, because it may become a cluster.
+// FitContainer adapts the limits that were not set to a container of this size in bytes. The data gets 60 % of
+// 256 MiB, 70 % of 512 MiB, and 75 % from 1 GiB on, and less in a cluster. All other consumers share the rest: see
+// package footprint.
 func (c *Server) FitContainer(bytes int64, from Origins) {
 	c.FitBuffers(bytes/8, from)
 	lowerDefault(&c.LogQueueBytes, from["log-queue-bytes"], max(bytes/128, minQueueBytes))
 	if c.MemoryLimit == 0 {
-		left := bytes - c.MostClusterMemory()
-		// The data counts twice, and the Raft logs add an eighth of it, up to their maximum.
-		c.MemoryLimit = max(left/17*8, (left-maxRaftLogBytes)/2, bytes/8)
+		rest := max(bytes/4, bytes/5+50<<20)
+		if c.HasPeers() { // a leader learns late that a follower is short of memory
+			const queuesInFlight = 6
+			rest += queuesInFlight * c.LogQueueBytes
+		}
+		c.MemoryLimit = max(bytes-rest, bytes/8)
 	}
 }
 

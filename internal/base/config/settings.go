@@ -153,9 +153,9 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "memory-limit", Redis: "maxmemory", Example: "2GiB", Runtime: true,
 			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
-			Detail: "The process can need [more than twice as " +
+			Detail: "Outside a container, the process can need [more than twice as " +
 				"much](operations.md#the-most-memory-that-a-node-uses). Less than 1 MiB refuses all new data. " +
-				"In a container or cgroup with a memory limit, 0 means what the other limits leave. In a cluster, writes " +
+				"In a container or cgroup with a memory limit, the default is up to 75 % of it. In a cluster, writes " +
 				"fail when any replica's node is above its limit.",
 			value: sizeValue(&c.MemoryLimit, 1, maxSize).orZero("none"),
 		},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
@@ -15,11 +16,13 @@ import (
 // run runs a router until a signal ends it.
 func run(env *Env, s config.Router, from config.Origins) error {
 	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
-	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
+	cgroup := commandline.CgroupMemory(env.ReadFile)
+	if cgroup > 0 {
 		s.Front.FitBuffers(cgroup/2, from)
 	}
-	defer commandline.LimitHeap(s.HeapBytes)()
-	r, err := env.Start(app.RouterOptions{Settings: s, Logger: logger})
+	budget := footprint.NewBudget(cgroup)
+	defer budget.Start(s.HeapBytes)()
+	r, err := env.Start(app.RouterOptions{Settings: s, Budget: budget, Logger: logger})
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,6 @@ type Node interface {
 	WaitReady(context.Context) error
 	Progress() (what string, done, total int64)
 	Facts() stats.Facts
-	IndexBytes() int64
 	Users() (summary string, open bool)
 	Reload() error
 	Close(context.Context) error

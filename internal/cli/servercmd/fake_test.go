@@ -59,7 +59,6 @@ func (n *fakeNode) Addr() string             { return "127.0.0.1:8342" }
 func (n *fakeNode) AdminAddr() string        { return n.cfg.AdminAddr }
 func (n *fakeNode) PeerAddr() string         { return "127.0.0.1:8344" }
 func (n *fakeNode) RedisClusterAddr() string { return "127.0.0.1:8345" }
-func (n *fakeNode) IndexBytes() int64        { return 0 }
 
 func (n *fakeNode) Facts() stats.Facts {
 	return stats.Facts{Node: stats.Node{Keys: 1, Partitions: 64, NodeID: "0b7d"}, Cluster: n.cluster}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
@@ -35,25 +36,21 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	r := &running{env: env, settings: c, logger: logger, asked: make(chan struct{}, 1)}
 	started := time.Now()
 	start := c
-	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
+	cgroup := commandline.CgroupMemory(env.ReadFile)
+	cfg.Budget = footprint.NewBudget(cgroup)
+	if cgroup > 0 {
 		c.FitContainer(cgroup, from)
 		logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
 			"memory_limit", c.MemoryLimit, "buffer_limit", c.BufferLimit, "max_value_bytes", c.MaxValueBytes)
-		if most := c.MostClusterMemory(); most > cgroup {
-			logger.Warn("the limits add up to more than the cgroup allows, so the kernel may kill the server "+
-				"under load: lower memory-limit or buffer-limit", "most_memory", most)
+		if most := cfg.Budget.MaxData(); c.MemoryLimit > most {
+			logger.Warn("the cgroup has no room for memory-limit, so the node will be full earlier: "+
+				"lower memory-limit, or give the container more memory", "most_data", most)
 		}
 		r.settings = c
 	}
 	var heap atomic.Int64
 	heap.Store(c.HeapBytes())
-	var launched atomic.Pointer[Node]
-	defer commandline.LimitHeap(func() int64 {
-		if node := launched.Load(); node != nil {
-			return heap.Load() + (*node).IndexBytes() // they count against memory-limit, but are on the heap
-		}
-		return heap.Load()
-	})()
+	defer cfg.Budget.Start(heap.Load)()
 	cfg.Server = c
 	cfg.ObjectStore = s3.Open
 	cfg.OnRewrite = rewriter(file, start, c)
@@ -77,7 +74,6 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 		return err
 	}
 	r.node = node
-	launched.Store(&node)
 	if c.LogFormat == "text" {
 		writeBanner(env.Stdout, c, node)
 	} else {

@@ -216,7 +216,7 @@ func (x *localIndex) refreshBelowLimit(storedKeys []string) {
 func (x *localIndex) refreshPostponed() bool {
 	for range min(x.postponed.Len(), keysPerStep) {
 		key, tooLittle, _ := x.postponed.Min()
-		room := x.roomBelow(memory.Ceiling(x.data.Memory.Limit()))
+		room := x.roomBelow(memory.Ceiling(x.data.Memory))
 		if room <= tooLittle || !x.refresh(key, room) {
 			return false
 		}

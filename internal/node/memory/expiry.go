@@ -38,7 +38,7 @@ func (x *Expiry) pending() bool { return x.usage.Over() && x.due() }
 // the sweeper.
 func (x *Expiry) due() bool {
 	limit := x.usage.Limit()
-	if limit < MinLimit || x.usage.Data() > Ceiling(limit) || x.partitions.IsStandby() {
+	if limit < MinLimit || x.usage.Data() > Ceiling(x.usage) || x.partitions.IsStandby() {
 		return false
 	}
 	// A sweep resets the earliest time after it has set running, so they must be read in this order.

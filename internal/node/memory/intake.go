@@ -47,7 +47,7 @@ func (in *Intake) refuse() error {
 func (in *Intake) AdmitCommitted(growth int64) error {
 	reserved := in.reserved.Load()
 	switch {
-	case !in.Limited() || in.usage.Data()+reserved+growth <= Ceiling(in.usage.Limit()):
+	case !in.Limited() || in.usage.Data()+reserved+growth <= Ceiling(in.usage):
 		return nil
 	case reserved > 0:
 		return errReserved
@@ -68,11 +68,11 @@ func (in *Intake) Reserve(bytes int64) { in.reserved.Add(bytes) }
 // node's reports do not show their data, so new writes wait if there is a lot of it.
 func (in *Intake) AdmitUncommitted(applyLags bool) error {
 	limit := in.usage.Limit()
-	room := Ceiling(limit) - min(in.usage.Data(), limit)
+	room := Ceiling(in.usage) - min(in.usage.Data(), limit)
 	if in.Limited() && applyLags && in.reserved.Load() > room {
 		return errReserved
 	}
-	bound := max(in.outdatedAt.Load(), Ceiling(limit))
+	bound := max(in.outdatedAt.Load(), Ceiling(in.usage))
 	if in.Limited() && in.Outdated() && in.usage.Data() > bound+bound/8 {
 		return in.refuse()
 	}

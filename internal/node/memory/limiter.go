@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -25,8 +26,13 @@ const MinLimit = 1 << 20
 // slack returns by how much the data may exceed a limit before writes wait for the evictor.
 func slack(limit int64) int64 { return limit / 32 }
 
-// Ceiling returns the most data that a single large write may lead to without eviction.
-func Ceiling(limit int64) int64 { return limit + limit/4 }
+// Ceiling returns the most data that a single large write may lead to without eviction: 5/4 of the limit, if
+// the budget has room for that. It is always above the slack, so that a follower can catch up with a full leader.
+func Ceiling(usage *store.Memory) int64 {
+	limit := usage.Limit()
+	affordable := usage.Data() + usage.Budget().Room()
+	return min(max(affordable, limit+2*slack(limit)), limit+limit/4)
+}
 
 // farOver reports whether the data exceeds the limit by more than the slack.
 func farOver(usage *store.Memory) bool {
@@ -121,7 +127,7 @@ func (l *Limiter) Refuses() bool {
 // RefusesReplay is Refuses for the writes that a standby gets from its source. They may lead up to the
 // ceiling, because the source may be at the same limit, and its next write may be the eviction.
 func (l *Limiter) RefusesReplay() bool {
-	atHardLimit := l.TableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage.Limit())
+	atHardLimit := l.TableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
 	return atHardLimit && l.Refuses()
 }
 
@@ -132,12 +138,13 @@ func (l *Limiter) UnderPressure() bool {
 	if limit < MinLimit {
 		return false
 	}
-	evictionLags := l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict()
+	evictionLags := l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.canEvict()
 	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags
 }
 
 // errFreeing delays a write while the evictor or the tables' upkeep lags behind.
-const errFreeing = wal.BusyError("memory-limit is reached, and memory is being freed; try again, or raise it")
+const errFreeing = wal.BusyError(
+	"memory-limit is reached, or the limit of the container, and memory is being freed; try again, or raise it")
 
 // Admit returns wal.ErrBusy if a write to standalone partitions must wait, and ErrLimit if it is refused.
 // growth is the sum of Admission.Estimate for its entries.
@@ -160,7 +167,10 @@ func (l *Limiter) Admit(growth command.Growth) error {
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
 	switch {
-	case bytes <= slack(limit), l.Usage.Data()+bytes <= Ceiling(limit):
+	case bytes <= slack(limit):
+		return true
+	case bytes > l.Usage.Budget().Room(): // eviction would come too late
+	case l.Usage.Data()+bytes <= Ceiling(l.Usage):
 		return true
 	case l.Evictor.enabled() && bytes <= limit/4*3 && l.evictable() >= l.Usage.Data()+bytes-limit:
 		return true
@@ -199,7 +209,8 @@ func (l *Limiter) MaxGrowth() int64 {
 	if l.Evictor.canEvict() {
 		minGrowth = limit / 4 * 3
 	}
-	return max(Ceiling(limit)-used, minGrowth)
+	affordable := max(l.Usage.Budget().Room()/2, slack(limit)) // a result is computed first, and then stored
+	return min(max(Ceiling(l.Usage)-used, minGrowth), affordable)
 }
 
 // Claim is the memory that a running script or transaction will need when it commits. The zero value
@@ -226,23 +237,52 @@ func (l *Limiter) SetClaim(c *Claim, bytes int64) bool {
 }
 
 // LogBytes returns how much of their logs all Raft groups may keep in memory for slow followers:
-// maxBytes, but no more than an eighth of the memory limit. A follower that lags further gets a snapshot.
+// maxBytes, but no more than an eighth of the memory limit, and less if the budget needs the memory. A follower that
+// lags further gets a snapshot.
 func (l *Limiter) LogBytes(maxBytes int64) int64 {
 	const minBytes = 4 << 20
+	if budget := l.Usage.Budget(); budget.Level() >= footprint.Short {
+		maxBytes = min(maxBytes, max(budget.Headroom()/8, minBytes))
+	}
 	if limit := l.Usage.Limit(); limit > 0 {
 		return min(maxBytes, max(limit/8, minBytes))
 	}
 	return maxBytes
 }
 
-// Maintain returns free memory to the system as fast as writes take new memory, until ctx ends.
+const (
+	// budgetTick is how often Maintain looks at the budget.
+	budgetTick = 100 * time.Millisecond
+	// patientTicks is how long writes wait for the budget before the limit is lowered.
+	patientTicks = 4
+)
+
+// Maintain returns free memory to the system as fast as writes take new memory, until ctx ends. If the budget stays
+// short all the same, it lowers the limit. A cache then evicts, and any other node refuses writes.
 func (l *Limiter) Maintain(ctx context.Context) {
-	for {
+	budget := l.Usage.Budget()
+	var ticks <-chan time.Time
+	if budget.Limited() {
+		ticks = time.Tick(budgetTick)
+	}
+	for shortTicks := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.Usage.Due():
-			l.Usage.Maintain(l.tables.Tables())
+		case <-ticks:
+			shortTicks++
+			if budget.Level() < footprint.Short {
+				shortTicks = 0
+				l.Usage.RestoreLimit()
+			}
+		}
+		l.Usage.Maintain(l.tables.Tables())
+		if shortTicks > patientTicks {
+			shortTicks = 0
+			l.Compact()
+			l.Usage.LowerLimit()
+			l.Evictor.Wake()
 		}
 	}
 }

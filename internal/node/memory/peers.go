@@ -49,8 +49,7 @@ func (l *Limiter) Flags() (flags uint16) {
 
 // SetMemoryLimit changes the memory limit, in bytes; 0: none.
 func (l *Limiter) SetMemoryLimit(bytes int64) {
-	before := l.Usage.Limit()
-	l.Usage.SetLimit(bytes)
+	before := l.Usage.SetLimit(bytes)
 	if before > 0 && (bytes == 0 || bytes > before) {
 		l.flagsValidAt.Store(new(time.Now().Add(flagsDelay)))
 	} else if bytes != before {

@@ -34,7 +34,7 @@ func (l *Limiter) EvictsFor(bytes int64) bool {
 	}
 	// Half of the space below the ceiling stays free, for the entries that follow the snapshot.
 	limit := l.Usage.Limit()
-	missing := l.Usage.Data() + bytes - (limit+Ceiling(limit))/2
+	missing := l.Usage.Data() + bytes - (limit+Ceiling(l.Usage))/2
 	if missing <= 0 {
 		l.room.request.Store(nil)
 		return false

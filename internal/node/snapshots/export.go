@@ -58,7 +58,7 @@ func (s *Store) writeTemporary(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
 	s.freeSpaceFor(s.Partitions.OfGroup(m.Group))
-	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.lowPriority())
+	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.forView())
 }
 
 // OpenForBackup returns a file with the state of a partition at m.Index, which entries must have.

@@ -244,7 +244,7 @@ func (r *Receiver) load(info snapshot.Info) error {
 	p := s.Partitions.OfGroup(m.Group)
 	err := p.Replace(m, func() error {
 		// The load cannot be cancelled, because the table must not stay half loaded.
-		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), p.Table.LoadAll)
+		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), r.loadWithinBudget(p.Table))
 		_, err := snapshot.Load(vfs.WaitingForDescriptors(r.Context, s.FS), info.Path,
 			func(snapshot.Meta) (snapshot.Sink, error) { return put, nil })
 		return err

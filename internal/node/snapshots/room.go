@@ -5,12 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -164,4 +166,21 @@ func (r *Receiver) releaseMemory(group uint32, bytes int64) {
 			}
 		}
 	})
+}
+
+// loadWithinBudget returns a sink that fills a cleared table no faster than its old content is freed. A view keeps that
+// content until it is written. The pauses are limited, because the memory may also belong to a split that waits for
+// this replica.
+func (r *Receiver) loadWithinBudget(table *store.Table) snapshot.Sink {
+	usage := r.store.Memory
+	patience := 30 * time.Second
+	return func(entries []store.Entry) error {
+		for patience > 0 && usage.ViewLevel() >= footprint.Short && timeutil.Sleep(r.Context, reservePause) {
+			patience -= reservePause
+		}
+		if usage.Budget().Level() >= footprint.Low {
+			table.FreeGarbage()
+		}
+		return table.LoadAll(entries)
+	}
 }

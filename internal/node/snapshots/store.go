@@ -102,6 +102,13 @@ func (s *Store) lowPriority() snapshot.WriteOptions {
 	return snapshot.WriteOptions{Pacer: s.Pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: s.Clock}
 }
 
+// forView is lowPriority for the view of a partition, which grows while clients write.
+func (s *Store) forView() snapshot.WriteOptions {
+	o := s.lowPriority()
+	o.Memory = s.Memory
+	return o
+}
+
 // capture is Partition.Capture, with the fields that tie a snapshot to this cluster.
 func (s *Store) capture(p *partition.Partition, known uint64) (snapshot.Meta, *store.TableView) {
 	m, view := p.Capture(known)
@@ -127,10 +134,11 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return 0, err
 	}
 	s.freeSpaceFor(p)
-	o := s.lowPriority()
+	o := s.forView()
 	if p.Mode() == partition.ModeForming { // clients wait for this snapshot
 		o.Pacer = nil
 		o.DutyCycle = nil
+		o.Memory = nil
 	}
 	o.BeforePublish = func(ctx context.Context) error {
 		p.Track().Seal(ctx) // a start will not replay these entries, so it could not record them again

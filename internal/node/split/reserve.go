@@ -33,7 +33,7 @@ func (s *Splitter) ReservedBytes() int64 { return s.reserved.Load() }
 func (s *Splitter) fits(bytes int64) bool {
 	usage := s.Partitions.Limiter.Usage
 	limit := usage.Limit()
-	return limit < memory.MinLimit || usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(limit)
+	return limit < memory.MinLimit || usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(usage)
 }
 
 // reserve waits for the memory for a copy, and reserves it. It returns false if ctx ends first.
@@ -52,7 +52,9 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	}
 	need := c.parent.Table.Stats().Data // nearly always, even a copy of all keys would fit
 	var measuredAt time.Time
-	for warned := false; !s.fits(need) && !s.blocksRepair(c); {
+	budget := s.Partitions.Limiter.Usage.Budget()
+	mayExceedLimit := func() bool { return s.blocksRepair(c) && need <= budget.Room() }
+	for warned := false; !s.fits(need) && !mayExceedLimit(); {
 		if time.Since(measuredAt) >= measureEvery {
 			need = c.measure(ctx)
 			measuredAt = time.Now()

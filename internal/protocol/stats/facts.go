@@ -78,7 +78,7 @@ type Archive struct {
 // Memory is the memory usage of the data.
 type Memory struct {
 	UsedBytes     int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by data."`
-	LimitBytes    int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data; 0: no limit."`
+	LimitBytes    int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data: memory-limit, or less if the container has no room for it; 0: no limit."`
 	RefusedWrites uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Writes refused because of the memory limit."`
 
 	// The node's input for Resident: see store.Memory.
@@ -142,24 +142,26 @@ type ChangeLog struct {
 
 // Server holds statistics of the client port.
 type Server struct {
-	Connections   map[string]int64  `json:"connections" metric:"connections protocol" help:"Open connections by protocol."`
-	Accepted      uint64            `json:"accepted_total" metric:"connections_accepted_total" help:"Connections accepted."`
-	Closed        map[string]uint64 `json:"closed_total" metric:"connections_closed_total reason" help:"Connections ended, by reason."`
-	ReceivedBytes uint64            `json:"received_bytes_total" metric:"received_bytes_total" help:"Bytes received from clients."`
-	SentBytes     uint64            `json:"sent_bytes_total" metric:"sent_bytes_total" help:"Bytes sent to clients."`
-	OutputBytes   int64             `json:"output_bytes" metric:"output_bytes" help:"Memory of replies that clients have not read yet."`
-	InFlight      int64             `json:"in_flight" metric:"commands_in_flight" help:"Commands that wait for other nodes or for long work."`
-	Blocked       int64             `json:"blocked_clients" metric:"blocked_clients" help:"Clients that wait for keys, in commands such as BLPOP."`
-	Watching      int64             `json:"watching" metric:"watch_requests" help:"Requests that wait for changes of keys (WATCH of the native protocol)."`
-	ChangesSent   uint64            `json:"watch_changes_total" metric:"watch_changes_total" help:"Changes sent to clients that watch keys."`
-	Compacted     uint64            `json:"watch_compacted_total" metric:"watch_compacted_total" help:"Requests for changes that were not remembered any more, for example because a client reads too slowly."`
-	Undone        uint64            `json:"undone_attempts_total" metric:"undone_attempts_total" help:"Scripts and transactions of a single node that could not run immediately and took the slower path."`
-	AuthFailures  uint64            `json:"auth_failures_total" metric:"auth_failures_total" help:"Logins that failed."`
-	AuthLockouts  uint64            `json:"auth_lockouts_total" metric:"auth_lockouts_total" help:"Logins that were refused without a check, because their address had reached auth-failures-per-minute. The log names the address."`
-	SlowCommands  uint64            `json:"slow_commands_total" metric:"slow_commands_total" help:"Commands that took 100 ms or more. The log and the console name them."`
-	Hits          uint64            `json:"hits_total" metric:"lookup_hits_total" help:"Reads that found their key."`
-	Misses        uint64            `json:"misses_total" metric:"lookup_misses_total" help:"Reads that did not find their key."`
-	Resident      Resident          `json:"resident_bytes"`
+	Connections    map[string]int64  `json:"connections" metric:"connections protocol" help:"Open connections by protocol."`
+	Accepted       uint64            `json:"accepted_total" metric:"connections_accepted_total" help:"Connections accepted."`
+	Closed         map[string]uint64 `json:"closed_total" metric:"connections_closed_total reason" help:"Connections ended, by reason."`
+	ReceivedBytes  uint64            `json:"received_bytes_total" metric:"received_bytes_total" help:"Bytes received from clients."`
+	SentBytes      uint64            `json:"sent_bytes_total" metric:"sent_bytes_total" help:"Bytes sent to clients."`
+	OutputBytes    int64             `json:"output_bytes" metric:"output_bytes" help:"Memory of replies that clients have not read yet."`
+	InFlight       int64             `json:"in_flight" metric:"commands_in_flight" help:"Commands that wait for other nodes or for long work."`
+	Blocked        int64             `json:"blocked_clients" metric:"blocked_clients" help:"Clients that wait for keys, in commands such as BLPOP."`
+	Watching       int64             `json:"watching" metric:"watch_requests" help:"Requests that wait for changes of keys (WATCH of the native protocol)."`
+	ChangesSent    uint64            `json:"watch_changes_total" metric:"watch_changes_total" help:"Changes sent to clients that watch keys."`
+	Compacted      uint64            `json:"watch_compacted_total" metric:"watch_compacted_total" help:"Requests for changes that were not remembered any more, for example because a client reads too slowly."`
+	Undone         uint64            `json:"undone_attempts_total" metric:"undone_attempts_total" help:"Scripts and transactions of a single node that could not run immediately and took the slower path."`
+	AuthFailures   uint64            `json:"auth_failures_total" metric:"auth_failures_total" help:"Logins that failed."`
+	AuthLockouts   uint64            `json:"auth_lockouts_total" metric:"auth_lockouts_total" help:"Logins that were refused without a check, because their address had reached auth-failures-per-minute. The log names the address."`
+	SlowCommands   uint64            `json:"slow_commands_total" metric:"slow_commands_total" help:"Commands that took 100 ms or more. The log and the console name them."`
+	Hits           uint64            `json:"hits_total" metric:"lookup_hits_total" help:"Reads that found their key."`
+	Misses         uint64            `json:"misses_total" metric:"lookup_misses_total" help:"Reads that did not find their key."`
+	Resident       Resident          `json:"resident_bytes"`
+	BudgetBytes    int64             `json:"budget_bytes" metric:"memory_budget_bytes" help:"Memory that the process may use in its container; 0: no container limit."`
+	FootprintBytes int64             `json:"footprint_bytes" metric:"memory_footprint_bytes" help:"Part of the memory budget that is in use or reserved."`
 	// CertificateExpiry has an entry for each port with TLS: "data", "peer".
 	CertificateExpiry map[string]time.Time `json:"certificate_expiry" metric:"tls_certificate_expiry_timestamp_seconds port" help:"Expiry time of the TLS certificate in use, by port."`
 }

@@ -53,7 +53,7 @@ func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 	c := o.Settings.Current()
 	size := int64(r.size())
 	more := min(2*size, c.OutputLimit)
-	scarce := o.Buffers.Used()+more-size > c.BufferLimit/4*3 // keep the rest for clients that read
+	scarce := o.Buffers.Used()+more-size > o.Buffers.Capacity()/4*3 // keep the rest for clients that read
 	switch {
 	case more > size && !scarce:
 		r.grown = int(more)
@@ -64,7 +64,7 @@ func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 		return 0, nil
 	case more > size:
 		return FailedBufferLimit, fmt.Errorf(
-			"replies that clients do not read use up buffer-limit (%d bytes)", c.BufferLimit)
+			"replies that clients do not read use up buffer-limit (%d bytes)", o.Buffers.Capacity())
 	}
 	return FailedOutputLimit, fmt.Errorf(
 		"more replies wait than output-limit allows (%d bytes)", c.OutputLimit)

@@ -18,13 +18,13 @@ import (
 
 // LowOnBuffers reports whether more than half of buffer-limit is in use. Then pipelines are slowed down
 // (backpressure), which keeps the other half for requests that cannot be divided.
-func (s *Shared) LowOnBuffers() bool { return s.Buffers.Used() > s.Buffers.Limit()/2 }
+func (s *Shared) LowOnBuffers() bool { return s.Buffers.Used() > s.Buffers.Capacity()/2 }
 
 // wouldBeLow reports whether LowOnBuffers would be true with n more bytes in use.
-func (s *Shared) wouldBeLow(n int) bool { return s.Buffers.Used()+int64(n) > s.Buffers.Limit()/2 }
+func (s *Shared) wouldBeLow(n int) bool { return s.Buffers.Used()+int64(n) > s.Buffers.Capacity()/2 }
 
 // excess returns by how many bytes buffer-limit is exceeded. It is negative while there is room.
-func (s *Shared) excess() int64 { return s.Buffers.Used() - s.Buffers.Limit() }
+func (s *Shared) excess() int64 { return s.Buffers.Used() - s.Buffers.Capacity() }
 
 // trimPool lets the idle buffers of the pool have a quarter of buffer-limit, as long as requests use at most half
 // of it. So both together stay within the limit.
@@ -32,7 +32,7 @@ func (s *Shared) trimPool() {
 	if s.LowOnBuffers() {
 		buffers.Trim(0)
 	} else {
-		buffers.Trim(int(s.Buffers.Limit() / 4))
+		buffers.Trim(int(s.Buffers.Capacity() / 4))
 	}
 }
 

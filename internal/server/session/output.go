@@ -36,7 +36,7 @@ func (s *Session) exceedsBuffers() bool {
 		return false
 	}
 	// Evicted memory is freed later, so the excess needs a limit of its own.
-	return !s.Shared.evictAbove(held, excess) || excess > s.Shared.Buffers.Limit()/8
+	return !s.Shared.evictAbove(held, excess) || excess > s.Shared.Buffers.Capacity()/8
 }
 
 // CheckOutput closes a connection if its client leaves too much output unread. held is the size of unsent
@@ -60,7 +60,7 @@ func (s *Session) limitOutput(held int) {
 		s.abrupt = true
 		s.Fail(metrics.ClosedBufferLimit,
 			fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d",
-				c.BufferLimit, s.Account.Held()))
+				s.Shared.Buffers.Capacity(), s.Account.Held()))
 	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
 		s.refuseOutput(&OutputError{
 			metrics.ClosedOutputLimit,

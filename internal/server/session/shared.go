@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -42,6 +43,7 @@ type Options struct {
 	// It is nil on a standalone node.
 	Cluster *proxy.Cluster
 	Live    *config.Live
+	Budget  *footprint.Budget // of the process; nil: none
 	// Removal returns an error if the node was removed from its cluster. It may be nil.
 	Removal func() error
 	// ProofAge returns how long ago this process has last reached a working leader; nil: always 0.
@@ -142,7 +144,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Limits:      nativeLimits(c),
 		Durability:  durabilityOf(o.Local.DurabilityName()),
 		Descriptors: netloop.DivideDescriptors(netloop.DescriptorLimit()),
-		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }),
+		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }).Within(o.Budget),
 	}
 	s.Addr.Store(new(netip.AddrPort))
 	s.Ctx, s.Cancel = context.WithCancel(context.Background())

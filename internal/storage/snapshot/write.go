@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -27,12 +28,25 @@ type Source interface {
 	Next(dst []store.Entry) []store.Entry
 }
 
+// cancellable is a Source that is a *store.TableView, or embeds one.
+type cancellable interface {
+	AllowCancel()
+	Cancelled() bool
+}
+
+// ErrNoMemory ends a write whose view has grown too large.
+var ErrNoMemory = errors.New("the values that changed during the snapshot have used up the memory limit of the " +
+	"container; try again, or lower memory-limit")
+
 // WriteOptions configure Write. All fields are optional.
 type WriteOptions struct {
 	// Pacer limits the rate of writing. All writes should share one.
 	Pacer *Pacer
 	// DutyCycle limits the share of a core that the writing uses.
 	DutyCycle *DutyCycle
+	// Memory counts the old values that the view keeps. While they take memory that the process needs, Pacer and
+	// DutyCycle do not apply. If they use it up, the write fails with ErrNoMemory.
+	Memory *store.Memory
 	// BeforePublish is called when the file is complete and durable under its temporary name. An error
 	// prevents the publication. The node uses it to make the log durable up to the snapshot's index: if a
 	// snapshot were ahead of the durable log, a power cut would leave a gap between them.
@@ -156,14 +170,26 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 // addAll writes all entries of the view.
 func (w *fileWriter) addAll(img Source) error {
 	scratch := make([]store.Entry, nextEntries)
+	view, isView := img.(cancellable)
+	if isView && w.memory != nil {
+		view.AllowCancel()
+	}
 	for {
 		if err := w.ctx.Err(); err != nil {
 			return err
 		}
-		if err := w.duty.Rest(w.ctx); err != nil {
-			return err
+		switch w.memory.ViewLevel() {
+		case footprint.Exhausted:
+			return ErrNoMemory
+		case footprint.Ample:
+			if err := w.duty.Rest(w.ctx); err != nil {
+				return err
+			}
 		}
 		batch := img.Next(scratch)
+		if isView && view.Cancelled() {
+			return ErrNoMemory
+		}
 		if len(batch) == 0 {
 			return nil
 		}

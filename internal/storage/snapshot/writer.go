@@ -7,18 +7,20 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // fileWriter converts entries to a file: header, blocks, footer. It neither names nor publishes the file.
 type fileWriter struct {
-	ctx   context.Context
-	f     output
-	h     header
-	foot  footer
-	sums  sums
-	pacer *Pacer
-	duty  *DutyCycle
+	ctx    context.Context
+	f      output
+	h      header
+	foot   footer
+	sums   sums
+	pacer  *Pacer
+	duty   *DutyCycle
+	memory *store.Memory
 
 	maxKind uint8 // see Info.MaxKind
 	payload int64 // see Info.Payload
@@ -41,7 +43,7 @@ const maxBackoff = 16
 
 func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
 	front := h.encode() // also sets h.crc
-	w := &fileWriter{ctx: ctx, f: f, h: h, pacer: o.Pacer, duty: o.DutyCycle, syncEvery: syncEvery}
+	w := &fileWriter{ctx: ctx, f: f, h: h, pacer: o.Pacer, duty: o.DutyCycle, memory: o.Memory, syncEvery: syncEvery}
 	w.foot.headerCRC = h.crc
 	w.sums.seed = h.crc
 	w.raw = make([]byte, blockHeaderBytes, blockHeaderBytes+blockTargetBytes)
@@ -155,7 +157,11 @@ func (w *fileWriter) pack(body []byte) []byte {
 // write appends b to the file within the rate limit. It syncs the data in steps, so that the last sync, and
 // the log's own syncs meanwhile, stay short.
 func (w *fileWriter) write(b []byte) error {
-	if err := w.pacer.Wait(w.ctx, len(b)); err != nil {
+	pacer := w.pacer
+	if w.memory.ViewLevel() >= footprint.Low {
+		pacer = nil
+	}
+	if err := pacer.Wait(w.ctx, len(b)); err != nil {
 		return err
 	}
 	if _, err := w.f.Write(b); err != nil {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
@@ -28,6 +29,8 @@ type TableView struct {
 	len    int
 	views  []stripeView
 	queued atomic.Uint64 // stripes whose view has entries in its queue
+
+	cancellable, cancelled atomic.Bool // see AllowCancel
 
 	at     int // stripe that the walk has reached
 	from   *stripeView
@@ -102,6 +105,21 @@ func (t *Table) NewView() *TableView {
 // collection count as one.
 func (i *TableView) Len() int { return i.len }
 
+// AllowCancel lets writers stop saving entries for the view when the budget is exhausted. A reader that waits for
+// its disk could not close the view in time. The reader must then call Cancelled after each call of Next.
+func (i *TableView) AllowCancel() { i.cancellable.Store(true) }
+
+// Cancelled reports whether the view has lost entries. It is useless then, and must be closed.
+func (i *TableView) Cancelled() bool { return i.cancelled.Load() }
+
+// staysComplete reports whether a writer must save entries for the view. Otherwise the view is cancelled.
+func (i *TableView) staysComplete() bool {
+	if i.cancellable.Load() && i.table.mem.ViewLevel() == footprint.Exhausted {
+		i.cancelled.Store(true)
+	}
+	return !i.Cancelled()
+}
+
 // Next appends more entries to dst[:0]. An empty result means the end of the view. The entries are valid
 // until the next call of Next or Close. A large collection comes in several parts (Entry.Part).
 func (i *TableView) Next(dst []Entry) []Entry {
@@ -116,7 +134,7 @@ func (i *TableView) Next(dst []Entry) []Entry {
 		}
 		i.freeLastBuffer()
 		if len(i.ready) == 0 && !i.fetch() {
-			if invariants.Enabled {
+			if invariants.Enabled && !i.Cancelled() {
 				invariants.Check(i.views == nil || i.given == i.len, "view of %d entries gave %d", i.len, i.given)
 			}
 			return dst
@@ -235,7 +253,7 @@ func (s *Stripe) save(g segment, at segmentPosition, rangeIndex int) {
 	}
 	start := at.rangeStart(rangeIndex, s.shard.ranges)
 	for _, v := range s.views {
-		if b.savedForView() < v.number && start >= v.pos {
+		if b.savedForView() < v.number && start >= v.pos && v.view.staysComplete() {
 			v.take(g, at, rangeIndex)
 			v.view.queued.Or(v.bit)
 		}
@@ -284,8 +302,7 @@ func (v *stripeView) extend(n int) []byte {
 		if b.p == nil {
 			b.size = max(savedSize, int(pageRound(uint64(n))))
 			b.p = v.stripe.table.src.alloc(uintptr(b.size))
-			v.shard.mem.add(int64(b.size))
-			v.shard.mem.addResident(int64(b.size))
+			v.shard.mem.addSaved(int64(b.size))
 		}
 		v.queue = append(v.queue, b)
 		last++
@@ -300,8 +317,7 @@ func (v *stripeView) extend(n int) []byte {
 func (v *stripeView) free(b saved) {
 	if b.p != nil {
 		v.stripe.table.src.free(b.p, uintptr(b.size))
-		v.shard.mem.add(-int64(b.size))
-		v.shard.mem.addResident(-int64(b.size))
+		v.shard.mem.addSaved(-int64(b.size))
 	}
 }
 

@@ -142,8 +142,9 @@ func (m *Manager) write(part *backupPart) error {
 func (m *Manager) writeInMemory(
 	ctx context.Context, meta snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
-	fs := vfs.NewMem() // it is freed together with the file
-	fs.SetLimit(backupMemory)
+	fs := vfs.NewMem()                                          // it is freed together with the file
+	affordable := max(m.Partitions.Memory.Budget().Room()/3, 1) // the file is copied when it grows
+	fs.SetLimit(min(backupMemory, affordable))
 	return snapshot.WriteForSend(ctx, fs, "/", meta, entries, snapshot.WriteOptions{Now: m.Clock})
 }
 

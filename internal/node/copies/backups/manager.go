@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -64,8 +65,15 @@ func (m *Manager) Close() {
 	m.open.Close()
 }
 
-// Expire closes the backups that have not been read for a minute.
-func (m *Manager) Expire(now time.Time) { m.open.closeIdle(now, backupTimeout) }
+// Expire closes the backups that have not been read for a minute. Without a disk, views stay open until
+// the client asks for them, so a backup is also closed if it makes writes wait for memory.
+func (m *Manager) Expire(now time.Time) {
+	timeout := backupTimeout
+	if m.Disk == nil && m.Partitions.Memory.ViewLevel() >= footprint.Short {
+		timeout = 0
+	}
+	m.open.closeIdle(now, timeout)
+}
 
 // BeginAll fixes the moment of a backup of all partitions, and returns its token and their number. The backup
 // includes every write that was acknowledged before the call. Read each partition at its leader, then call End

@@ -21,7 +21,7 @@ export function show() {
     e.style.width = `${sizes[part] / sum * 100}%`;
     return e;
   };
-  renew(resident, h('h2', {}, `${nameOf(node.node_id)} uses ${bytes(sum)}`),
+  renew(resident, h('h2', {}, `${nameOf(node.node_id)} uses ${bytes(sum)}`, server.budget_bytes > 0 && h('small', {}, ` ${percent(server.footprint_bytes / server.budget_bytes)} of its memory budget is taken`)),
     h('div', { 'aria-hidden': 'true' }, Object.keys(parts).map(segment)),
     h('ul', {}, Object.entries(parts).map(([part, name]) => h('li', {}, h('i', { 'data-part': part }), `${name} `, h('b', {}, bytes(sizes[part]))))));
 }

@@ -1,0 +1,37 @@
+package footprint
+
+import "testing"
+
+const mib = 1 << 20
+
+func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
+	for tables, want := range map[int64]Level{200: Ample, 220: Low, 230: Short, 240: Exhausted} {
+		b := NewBudget(256 * mib)
+		b.SetDataLimit(192 * mib)
+		b.AddTables(tables * mib)
+		if got := b.Level(); got != want || (b.Room() < 0) != (want >= Short) {
+			t.Errorf("with %d MiB, got level %d and room for %d bytes, want level %d", tables, got, b.Room(), want)
+		}
+	}
+}
+
+func TestMonitor_CountsAReservationOnceAndGarbageNever(t *testing.T) {
+	m := monitor{Budget: NewBudget(256 * mib)}
+	var buffers int64
+	m.TrackBuffers(func() int64 { return buffers })
+	m.AddTables(150 * mib)
+	for _, step := range []struct {
+		cycles              uint64
+		live, buffers, want int64
+	}{{1, 8, 0, 160}, {1, 8, 20, 180}, {2, 28, 20, 185}, {3, 8, 0, 160}} {
+		buffers = step.buffers * mib
+		limit := m.update(Sample{Runtime: 70 * mib, Live: step.live * mib, Cycles: step.cycles}, 150*mib, unlimited)
+		if m.Used() != step.want*mib || 150*mib+limit > m.Size() {
+			t.Errorf("%+v: the footprint is %d MiB, and Go's limit %d MiB", step, m.Used()/mib, limit/mib)
+		}
+	}
+	m.update(Sample{Live: 100 * mib, Cycles: 4}, 150*mib, unlimited)
+	if got, want := m.BufferRoom(), m.Size()/16; got != want {
+		t.Errorf("an exhausted budget has %d bytes for buffers, want %d", got, want)
+	}
+}

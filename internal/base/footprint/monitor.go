@@ -1,0 +1,113 @@
+package footprint
+
+import (
+	"runtime/debug"
+	"sync"
+	"time"
+)
+
+// The pauses between two samples.
+const (
+	busyPause      = 10 * time.Millisecond // the footprint changes, or memory is short
+	idlePause      = 100 * time.Millisecond
+	unlimitedPause = time.Second
+)
+
+// monitor keeps a Budget and Go's soft memory limit up to date. It belongs to one goroutine.
+type monitor struct {
+	*Budget
+	cycles       uint64
+	reserved     int64 // buffers and indexes at the last garbage collection
+	collectAfter time.Time
+}
+
+// Start measures the process and sets Go's soft memory limit, until stop is called. A process may start only one Budget.
+//
+// heapLimit returns the most that the settings let Go's runtime use, without search indexes. A lower limit from
+// GOMEMLIMIT stays in force.
+func (b *Budget) Start(heapLimit func() int64) (stop func()) {
+	before := debug.SetMemoryLimit(-1)
+	quit := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		m := monitor{Budget: b}
+		var last Sample
+		var applied int64
+		for {
+			tables := b.tables.Load()
+			s := Measure()
+			limit := min(before, m.update(s, max(tables, b.tables.Load()), heapLimit()))
+			// Each change stops all goroutines for a moment.
+			if max(limit-applied, applied-limit) > limit/32 {
+				debug.SetMemoryLimit(limit)
+				applied = limit
+			}
+			if m.collect(s) {
+				continue
+			}
+			select {
+			case <-quit:
+				return
+			case <-b.wake:
+			case <-time.After(m.pause(s.Anonymous - last.Anonymous)):
+			}
+			last = s
+		}
+	})
+	return func() {
+		close(quit)
+		running.Wait()
+		debug.SetMemoryLimit(before)
+	}
+}
+
+func (m *monitor) pause(growth int64) time.Duration {
+	switch {
+	case !m.Limited():
+		return unlimitedPause
+	case growth > 64<<10 || m.Level() >= Short:
+		return busyPause
+	}
+	return idlePause
+}
+
+// update takes a sample and the size of the tables at that time. It returns Go's soft limit.
+func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
+	var buffers int64
+	if reserved := m.buffers.Load(); reserved != nil {
+		buffers = (*reserved)()
+	}
+	indexes := m.indexes.Load()
+	if s.Cycles != m.cycles {
+		m.cycles = s.Cycles
+		m.reserved = buffers + indexes
+	}
+	// Without some room for garbage, the collector would run without a pause.
+	needed := s.Overhead + s.Live + s.Live/4
+	limit := heapLimit + indexes
+	if m.Limited() {
+		uncounted := max(s.Anonymous-tables-s.Runtime, 0) // such as the private tables of scripts
+		m.others.Store(needed + uncounted + max(buffers+indexes-m.reserved, 0))
+		margin := m.Headroom() / 8
+		m.bufferRoom.Store(max(buffers+(m.Room()+margin)/5*4, m.size/16))
+		m.wakeAbove.Store(tables + indexes + margin/2)
+		limit = min(limit, m.size-tables-uncounted-2*margin)
+	}
+	return max(limit, needed)
+}
+
+// collect frees Go's garbage if the process needs the memory, and reports whether it did. While writes wait, nothing
+// else may start a collection, and an outdated Sample.Live would keep them waiting.
+func (m *monitor) collect(s Sample) bool {
+	const minPause, lowPause = 50 * time.Millisecond, 5 * time.Second
+	began := time.Now()
+	overdue := began.Sub(m.collectAfter)
+	urgent := m.Level() >= Short || (m.Limited() && s.Anonymous > m.size)
+	mayBeOutdated := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Room() < m.Headroom()
+	if overdue < 0 || !(urgent || (mayBeOutdated && overdue > lowPause)) {
+		return false
+	}
+	debug.FreeOSMemory()
+	m.collectAfter = time.Now().Add(max(4*time.Since(began), minPause))
+	return true
+}

@@ -1,0 +1,91 @@
+package store
+
+import (
+	"cmp"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
+)
+
+// Within makes m a part of the budget of the process, and returns m. Call it before m has tables.
+func (m *Memory) Within(budget *footprint.Budget) *Memory {
+	m.budget = budget
+	m.SetLimit(m.setting.Load())
+	return m
+}
+
+// Budget returns the argument of Within, or nil.
+func (m *Memory) Budget() *footprint.Budget { return m.budget }
+
+// highestLimit returns the limit while the budget is not short.
+func (m *Memory) highestLimit() int64 {
+	if !m.budget.Limited() {
+		return m.setting.Load()
+	}
+	most := m.budget.MaxData()
+	return min(cmp.Or(m.setting.Load(), most), most)
+}
+
+// affordableLimit returns the size of the data at which the budget would have a little room.
+//
+// Views count as if they were closed, because evicting keys would only move them into the views. And whatever else
+// takes the memory, the data may keep half of the budget.
+func (m *Memory) affordableLimit() int64 {
+	affordable := max(m.Used(), m.Data()) + m.budget.Room() - m.budget.Headroom()/8
+	return min(max(affordable, m.budget.Size()/2), m.highestLimit())
+}
+
+// LowerLimit sets the limit to what the budget can afford. It is the last resort, after compaction and waiting.
+func (m *Memory) LowerLimit() {
+	m.limiting.Lock()
+	defer m.limiting.Unlock()
+	m.limit.Store(m.affordableLimit())
+}
+
+// RestoreLimit undoes LowerLimit as far as the budget can afford.
+func (m *Memory) RestoreLimit() {
+	m.limiting.Lock()
+	defer m.limiting.Unlock()
+	m.limit.Store(max(m.Limit(), m.affordableLimit()))
+}
+
+// ViewLevel returns the level of the budget if views and deleted values take a good part of it. Otherwise it returns
+// Ample, because finishing or closing a view would not help.
+func (m *Memory) ViewLevel() footprint.Level {
+	if m == nil || !m.budget.Limited() || max(m.Used()-m.Data(), m.saved.Load()) < m.budget.Headroom()/8 {
+		return footprint.Ample
+	}
+	if m.viewsLag() {
+		return max(m.budget.Level(), footprint.Short)
+	}
+	return m.budget.Level()
+}
+
+// addSaved records a change of the views' queues.
+func (m *Memory) addSaved(n int64) {
+	m.add(n)
+	m.addResident(n)
+	m.saved.Add(n)
+}
+
+// viewsLag reports whether writes should wait for the readers of views before the budget is short. A write saves
+// a whole range of entries, so the writes in flight can need many times their size.
+func (m *Memory) viewsLag() bool {
+	headroom := m.budget.Headroom()
+	return m.budget.Room() < headroom && m.saved.Load() > headroom/4
+}
+
+// free returns the resident bytes of the tables that are not in use.
+func (m *Memory) free() int64 { return m.Resident() - (m.Used() - m.IndexBytes()) }
+
+// wastesBudget reports whether the budget needs the memory that has become free since the last compaction.
+func (m *Memory) wastesBudget() bool {
+	level := m.budget.Level()
+	if level == footprint.Ample {
+		return false
+	}
+	worthwhile := m.budget.Headroom() / 8
+	if level >= footprint.Short {
+		worthwhile /= 8
+	}
+	return m.free()-m.stuck.Load() > worthwhile
+}
