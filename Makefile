@@ -75,7 +75,7 @@ staticcheck: ## staticcheck on the main module and its tests
 lint: ## gofmt, vet, staticcheck, and a build for other systems
 	./scripts/format.sh
 	$(GO) vet ./...
-	$(GO) vet -tags invariants,mutants,long,seaweedfs,scale ./...
+	$(GO) vet -tags invariants,mutants,long,memory,seaweedfs,scale ./...
 	$(GO) vet -tags faketime,mutants $(SIMULATED)
 	$(GO) -C bench vet ./...
 	$(GO) -C examples/opentelemetry vet ./...
@@ -130,6 +130,10 @@ test-cluster: ## built servers under kills, cut networks and bad disks, TIME for
 	VEGADB_TEST_REQUIRE=1 $(REQUIRE_TESTS) sh -c "\
 		$(GO) test -tags integration -count=1 -timeout 0 -v ./internal/testkit/clustertest ./test/processes -run '$(RUN)' && \
 		$(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test/faults -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)"
+
+.PHONY: test-memory
+test-memory: ## full servers in real cgroups: is any killed? (RUN=256MiB/three/hashes/split; ARGS="-sizes 4096"; Linux, root)
+	$(TEST) -tags memory -count=1 -timeout 0 -v ./test/memory -run 'FullContainer_/$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade
 test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/operations.md describes it (FROM=3a7ece03; Linux, root, iproute2)

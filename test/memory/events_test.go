@@ -1,0 +1,187 @@
+//go:build linux && memory
+
+package memory
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+var events = []struct {
+	name         string
+	run          func(*row, *testing.T)
+	needsCluster bool
+}{
+	{"snapshot", (*row).snapshot, false},
+	{"backup", (*row).slowBackup, false},
+	{"restart", (*row).restart, false},
+	{"follower", (*row).pauseFollower, true},
+	{"scripts", (*row).largeScripts, false},
+	{"clients", (*row).manyClients, false},
+	{"index", (*row).newIndex, false},
+	{"split", (*row).split, true},
+	{"grow", (*row).grow, true},
+}
+
+func (r *row) snapshot(t *testing.T) {
+	defer r.load(t)()
+	c := r.dial(t)
+	c.Timeout = *patience
+	c.Want("+OK", "SAVE")
+}
+
+// slowBackup lets the client run for only a quarter of the time.
+func (r *row) slowBackup(t *testing.T) {
+	program := clustertest.Client(t)
+	backup := exec.CommandContext(within(t), program,
+		"--addr", r.Node(1).Addr, "backup", filepath.Join(t.TempDir(), "backup"))
+	var output strings.Builder
+	backup.Stderr = &output
+	defer r.load(t)()
+	must(t, backup.Start())
+	defer timeutil.Every(400*time.Millisecond, func() {
+		backup.Process.Signal(syscall.SIGSTOP)
+		timeutil.Sleep(t.Context(), 300*time.Millisecond)
+		backup.Process.Signal(syscall.SIGCONT)
+	})()
+	if err := backup.Wait(); err != nil {
+		t.Fatalf("the backup failed: %v: %s", err, &output)
+	}
+}
+
+func (r *row) restart(t *testing.T) {
+	for _, n := range r.Nodes() {
+		n.Kill()
+		must(t, n.Launch())
+	}
+	r.settle(t)
+}
+
+// pauseFollower stops a follower for more writes than the leader keeps in memory.
+func (r *row) pauseFollower(t *testing.T) {
+	leader, err := r.Leader(within(t), 0)
+	must(t, err)
+	follower := r.Others(leader)[1] // the writers use the first node
+	must(t, follower.Pause())
+	r.replace(t, r.bytes/4)
+	must(t, follower.Resume())
+	r.replace(t, r.bytes/4)
+}
+
+// largeScripts runs scripts that want up to 64 MB each, in Lua or in a key. They may be refused.
+func (r *row) largeScripts(t *testing.T) {
+	scripts := []string{
+		"local t = {} for i = 1, 10 * ARGV[1] do t[i] = ('x'):rep(1e5) .. i end return #t",
+		"local t = {} for i = 1, 1e4 * ARGV[1] do t[i] = {i} end return #t",
+		"redis.call('DEL', KEYS[1]) for i = 1, 10 * ARGV[1] do redis.call('RPUSH', KEYS[1], ('x'):rep(1e5)) end " +
+			"return redis.call('DEL', KEYS[1])",
+	}
+	defer r.load(t)()
+	var clients []*resptest.Client
+	for _, script := range scripts {
+		for _, megabytes := range []string{"4", "16", "64"} {
+			c := r.dial(t)
+			c.Send([]string{"EVAL", script, "1", "script:" + megabytes, megabytes})
+			clients = append(clients, c)
+		}
+	}
+	for _, c := range clients {
+		if reply := c.Receive(); resptest.Lost(reply) {
+			t.Errorf("the reply of a script is %s", reply)
+		}
+	}
+	r.dial(t).Want(resptest.AnyInt, "DEL script:4 script:16 script:64")
+}
+
+// manyClients connects 1,000 clients. Every tenth asks for about 8 MiB, and reads nothing.
+func (r *row) manyClients(t *testing.T) {
+	w := r.writers[0]
+	last := len(w.acknowledged) - 1
+	read := resptest.Command(w.expand(w.read, w.acknowledged[last], 0))
+	w.acknowledged = w.acknowledged[:last] // so that the key is not deleted
+	unread := strings.Repeat(read, min(8*mib/len(r.dial(t).Do(resptest.Strings(read))), 4000))
+	defer r.load(t)()
+	var readers []*resptest.Client
+	for i := range 1000 {
+		c := r.dial(t)
+		defer c.Close()
+		if i%10 == 0 {
+			go c.SendRaw(unread)
+		} else {
+			readers = append(readers, c)
+		}
+	}
+	for range 3 {
+		for _, c := range readers {
+			c.Send("EXISTS absent")
+		}
+		for _, c := range readers {
+			if reply := c.Receive(); !resptest.Match(reply, 0) {
+				t.Fatalf("a small read returned %q", reply)
+			}
+		}
+		timeutil.Sleep(t.Context(), 300*time.Millisecond) // the allowance for unread replies grows with time
+	}
+}
+
+// newIndex indexes the hashes or documents. For other types, the index only scans the keys.
+func (r *row) newIndex(t *testing.T) {
+	create := "FT.CREATE index ON HASH SCHEMA 0 TEXT 1 TAG 2 TAG 3 TEXT SORTABLE 4 TAG 5 TAG 6 TAG 7 TAG"
+	if r.writers[0].name == "json" {
+		create = "FT.CREATE index ON JSON SCHEMA $[0] AS text TAG SORTABLE"
+	}
+	c := r.dial(t)
+	must(t, clustertest.Poll(within(t), func() error {
+		if reply := c.Do(create); !resptest.Match(reply, "+OK") {
+			r.writers[0].remove(c)
+			return errors.New(reply)
+		}
+		return nil
+	}))
+	defer r.load(t)()
+	must(t, clustertest.Poll(within(t), func() error {
+		if reply := c.Do("FT.SEARCH index * LIMIT 0 0"); reply[0] != '*' && !strings.HasPrefix(reply, "-OOM") {
+			return errors.New(reply)
+		}
+		return nil
+	}))
+	c.Want("+OK", "FT.DROPINDEX index")
+}
+
+// split halves a partition. A full node has no room for the copy, so keys are deleted until it just fits.
+func (r *row) split(t *testing.T) {
+	c := r.dial(t)
+	ctx := within(t)
+	before, err := r.Status(ctx)
+	must(t, err)
+	must(t, clustertest.Poll(ctx, func() error {
+		return r.Command(ctx, wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true}, nil)
+	}))
+	must(t, clustertest.Poll(ctx, func() error {
+		if now, err := r.Status(ctx); err != nil || len(now.Partitions) <= len(before.Partitions) {
+			for _, w := range r.writers {
+				w.remove(c)
+			}
+			return fmt.Errorf("there is no new partition (error: %v)", err)
+		}
+		return nil
+	}))
+	must(t, r.startWriters(within(t), t, r.bytes, false)())
+}
+
+func (r *row) grow(t *testing.T) {
+	_, err := r.Add(within(t))
+	must(t, err)
+	r.settle(t)
+}

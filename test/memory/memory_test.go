@@ -1,0 +1,204 @@
+//go:build linux && memory
+
+// Package memory fills real servers in real cgroups to their default limit, and then makes them need more memory.
+// No process may be killed, no acknowledged write may be lost, and writes must succeed again afterwards.
+//
+// A row is named size/nodes/type/event. The events of a type run one after the other on the same servers:
+//
+//	make test-memory RUN=256MiB/three/hashes/split
+package memory
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+const mib = 1 << 20
+
+var (
+	sizes    = flag.String("sizes", "256,512", "sizes of the cgroups in `MiB`")
+	settings = flag.String("settings", "", "further `flags` of the servers")
+	patience = flag.Duration("patience", 5*time.Minute, "time limit of each step")
+)
+
+func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func within(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), *patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
+	rows := 0
+	for size := range strings.SplitSeq(*sizes, ",") {
+		mebibytes, err := strconv.Atoi(size)
+		must(t, err)
+		onNodes := func(nodes int) func(*testing.T) {
+			return func(t *testing.T) {
+				for _, d := range dataTypes {
+					t.Run(d.name, func(t *testing.T) {
+						rows++
+						startRow(t, mebibytes*mib, nodes, d).run(t)
+					})
+				}
+			}
+		}
+		t.Run(size+"MiB", func(t *testing.T) {
+			t.Run("one", onNodes(1))
+			t.Run("three", onNodes(3))
+		})
+	}
+	if rows == 0 {
+		t.Error("the pattern selects no row")
+	}
+}
+
+// row is a node or a cluster with its writers.
+type row struct {
+	*clustertest.Cluster
+	bytes   int // of each cgroup
+	writers []*writer
+}
+
+func startRow(t *testing.T, bytes, nodes int, d dataType) *row {
+	args := strings.Fields(*settings)
+	if d.evicts() {
+		args = append(args, "--eviction", "allkeys-lru")
+	}
+	r := &row{bytes: bytes}
+	r.Cluster = clustertest.Start(t, clustertest.Options{
+		Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Args: args, Prefix: inCgroups(t, bytes),
+	})
+	for i := range 4 {
+		r.writers = append(r.writers, &writer{dataType: d, next: i << 32})
+	}
+	return r
+}
+
+func (r *row) run(t *testing.T) {
+	must(t, r.startWriters(within(t), t, r.bytes, false)())
+	if info := r.info(t); info["used_memory"] < info["maxmemory"]/10*9 {
+		t.Fatalf("the node is full too early: %v", info)
+	}
+	for _, e := range events {
+		if t.Failed() || (e.needsCluster && len(r.Nodes()) == 1) {
+			continue
+		}
+		t.Run(e.name, func(t *testing.T) {
+			defer r.logPeak(t)()
+			e.run(r, t)
+			r.replace(t, 8*mib)
+			r.settle(t)
+		})
+	}
+	for _, w := range r.writers {
+		w.verify(t, r.dial(t))
+	}
+	info := r.info(t)
+	sum := 0
+	for name, bytes := range info {
+		if strings.HasPrefix(name, "resident_") {
+			sum += bytes
+		}
+	}
+	if resident := info["used_memory_rss"]; sum < resident/10*9 || sum > resident/10*11 {
+		t.Errorf("the parts add up to %d bytes, want the resident size: %v", sum, info)
+	}
+}
+
+func (r *row) dial(t *testing.T) *resptest.Client { return resptest.Dial(t, r.Node(1).Addr) }
+
+// info returns the numbers of INFO memory.
+func (r *row) info(t *testing.T) map[string]int {
+	numbers := map[string]int{}
+	for _, field := range regexp.MustCompile(`(\w+):(\d+)\r`).FindAllStringSubmatch(r.dial(t).Do("INFO memory"), -1) {
+		numbers[field[1]], _ = strconv.Atoi(field[2])
+	}
+	return numbers
+}
+
+// startWriters calls writer.run for all writers.
+func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace bool) (wait func() error) {
+	var running sync.WaitGroup
+	errs := make([]error, len(r.writers))
+	for i, w := range r.writers {
+		c := r.dial(t)
+		running.Go(func() {
+			defer c.Close()
+			w.lastError = ""
+			errs[i] = w.run(ctx, c, bytes/len(r.writers), replace)
+			if w.lastError != "" {
+				t.Log("a writer got", w.lastError)
+			}
+		})
+	}
+	return func() error {
+		running.Wait()
+		return errors.Join(errs...)
+	}
+}
+
+// replace replaces some bytes of the data.
+func (r *row) replace(t *testing.T, bytes int) {
+	t.Helper()
+	must(t, r.startWriters(within(t), t, bytes, true)())
+}
+
+// load replaces data until stop is called. The writers may lose their connections meanwhile.
+func (r *row) load(t *testing.T) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	wait := r.startWriters(ctx, t, 1<<50, true)
+	return func() {
+		cancel()
+		_ = wait()
+	}
+}
+
+// settle waits until all nodes are ready and have caught up.
+func (r *row) settle(t *testing.T) {
+	for _, n := range r.Nodes() {
+		must(t, n.WaitReady(within(t)))
+	}
+	if len(r.Nodes()) > 1 {
+		must(t, r.WaitSettled(within(t)))
+	}
+}
+
+// logPeak samples the memory that the kernel cannot reclaim, until stop is called.
+func (r *row) logPeak(t *testing.T) (stop func()) {
+	peak := 0
+	nodes := r.Nodes()
+	end := timeutil.Every(20*time.Millisecond, func() {
+		for _, n := range nodes {
+			var mapped, resident, fromFiles int
+			statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Pid())) // the node may be restarting
+			fmt.Sscan(string(statm), &mapped, &resident, &fromFiles)
+			peak = max(peak, (resident-fromFiles)*os.Getpagesize())
+		}
+	})
+	return func() {
+		end()
+		t.Logf("peak: %d MiB", peak/mib)
+	}
+}

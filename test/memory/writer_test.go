@@ -1,0 +1,154 @@
+//go:build linux && memory
+
+package memory
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// dataType describes the keys of a row. In its commands, K is the key, N the number of an element, and V its value.
+type dataType struct {
+	name            string
+	write, element  string // the command that creates a key, and its arguments for each element
+	read            string // returns the first value
+	elements, bytes int    // a key has 1 to elements values of bytes to 2 × bytes
+}
+
+var dataTypes = []dataType{
+	{"strings", "SET K", "V", "GET K", 1, 2000},
+	{"large", "SET K", "V", "GET K", 1, 300_000},
+	{"hashes", "HSET K", "N V", "HGET K 0", 40, 200},
+	{"lists", "RPUSH K", "V", "LINDEX K 0", 400, 200},
+	{"sets", "SADD K", "V", "SMEMBERS K", 100, 200},
+	{"zsets", "ZADD K", "N V", "ZRANGE K 0 0", 200, 100},
+	{"streams", "XADD K *", "N V", "XRANGE K - +", 40, 200},
+	{"json", "JSON.SET K $", "V", "JSON.GET K", 1, 3000},
+	{"cache", "SET K", "V", "GET K", 1, 10_000}, // with eviction
+}
+
+var noise = func() string {
+	var text []byte
+	for rng := rand.New(rand.NewPCG(1, 1)); len(text) < 2*mib; {
+		text = strconv.AppendUint(text, rng.Uint64(), 36)
+	}
+	return string(text)
+}()
+
+func (d dataType) evicts() bool { return d.name == "cache" }
+
+func (d dataType) value(key, element int) string {
+	value := noise[(key*7919+element*401)%mib:][:d.bytes+key*7919%d.bytes]
+	if d.name == "json" {
+		return `["` + value + `"]`
+	}
+	return value
+}
+
+func (d dataType) expand(template string, key, element int) []string {
+	words := strings.Fields(template)
+	for i, word := range words {
+		switch word {
+		case "K":
+			words[i] = fmt.Sprint("key:", key)
+		case "N":
+			words[i] = strconv.Itoa(element)
+		case "V":
+			words[i] = d.value(key, element)
+		}
+	}
+	return words
+}
+
+// writer keeps a node full. It writes each key only once, so a write with an unknown outcome cannot hide a loss.
+type writer struct {
+	dataType
+	next         int   // key
+	acknowledged []int // keys that must exist
+	written      int   // acknowledged bytes
+	lastError    string
+}
+
+// keysPerBatch returns the number of keys in about 512 KiB.
+func (d dataType) keysPerBatch() int { return max(mib/2/(d.bytes*(d.elements+1)*3/4), 1) }
+
+// add writes a batch of new keys, and reports whether the node is full.
+func (w *writer) add(c *resptest.Client) (full bool, err error) {
+	var commands [][]string
+	first := w.next
+	for ; len(commands) < w.keysPerBatch(); w.next++ {
+		words := w.expand(w.write, w.next, 0)
+		for element := range 1 + w.next*31%w.elements {
+			words = append(words, w.expand(w.element, w.next, element)...)
+		}
+		commands = append(commands, words)
+	}
+	for i, reply := range c.Pipeline(commands) {
+		switch {
+		case resptest.Lost(reply):
+			return false, fmt.Errorf("a writer's connection is %s", reply)
+		case strings.HasPrefix(reply, "-OOM") && !w.evicts():
+			full = true
+		case reply[0] == '-':
+			w.lastError = strings.TrimSpace(reply)
+		default:
+			w.acknowledged = append(w.acknowledged, first+i)
+			w.written += mib / 2 / len(commands)
+		}
+	}
+	return full, nil
+}
+
+// remove deletes a batch of random keys.
+func (w *writer) remove(c *resptest.Client) {
+	var commands [][]string
+	for range min(w.keysPerBatch(), len(w.acknowledged)) {
+		i := rand.N(len(w.acknowledged))
+		last := len(w.acknowledged) - 1
+		commands = append(commands, w.expand("DEL K", w.acknowledged[i], 0))
+		w.acknowledged[i] = w.acknowledged[last]
+		w.acknowledged = w.acknowledged[:last]
+	}
+	c.Pipeline(commands)
+}
+
+// run writes until ctx ends, or until it has written a number of bytes. If the node is full, it deletes keys if
+// replaces is set, and otherwise stops.
+func (w *writer) run(ctx context.Context, c *resptest.Client, bytes int, replaces bool) error {
+	for goal := w.written + bytes; w.written < goal && ctx.Err() == nil; {
+		full, err := w.add(c)
+		if err != nil || (full && !replaces) {
+			return err
+		}
+		if full {
+			w.remove(c)
+			timeutil.Sleep(ctx, 10*time.Millisecond) // followers report their memory with a delay
+		}
+	}
+	return ctx.Err()
+}
+
+// verify reads all acknowledged keys. A cache may have lost some, but must have no wrong value.
+func (w *writer) verify(t *testing.T, c *resptest.Client) {
+	for keys := range slices.Chunk(w.acknowledged, w.keysPerBatch()) {
+		var commands [][]string
+		for _, key := range keys {
+			commands = append(commands, w.expand(w.read, key, 0))
+		}
+		for i, reply := range c.Pipeline(commands) {
+			evicted := w.evicts() && resptest.Match(reply, nil)
+			if want := w.value(keys[i], 0); !evicted && !strings.Contains(reply, want) {
+				t.Fatalf("%v returned %.200q, want %.20q", commands[i], reply, want)
+			}
+		}
+	}
+}
