@@ -32,7 +32,7 @@ var (
 	ErrReplyLimit = resp.Err("the values exceed output-limit: request fewer keys at once")
 	// ErrBufferLimit is for a command above Limits.Scratch, or whose Account is exhausted.
 	ErrBufferLimit = resp.NewError("OOM",
-		"the command needs more memory than buffer-limit has left: use fewer elements at once")
+		"the command needs more memory than buffer-limit or the container has left: use fewer elements at once")
 	// ErrGrowthLimit is for a command above Limits.Growth.
 	ErrGrowthLimit = resp.NewError("OOM",
 		"command not allowed: its result does not fit into the memory that is left (memory-limit)")

@@ -37,7 +37,7 @@ var events = []struct {
 func (r *row) snapshot(t *testing.T) {
 	defer r.load(t)()
 	c := r.dial(t)
-	c.Timeout = *patience
+	c.Timeout = *stepTimeout
 	c.Want("+OK", "SAVE")
 }
 

@@ -29,9 +29,9 @@ import (
 const mib = 1 << 20
 
 var (
-	sizes    = flag.String("sizes", "256,512", "sizes of the cgroups in `MiB`")
-	settings = flag.String("settings", "", "further `flags` of the servers")
-	patience = flag.Duration("patience", 5*time.Minute, "time limit of each step")
+	sizes       = flag.String("sizes", "256,512", "sizes of the cgroups in `MiB`")
+	settings    = flag.String("settings", "", "further `flags` of the servers")
+	stepTimeout = flag.Duration("step-timeout", 5*time.Minute, "time limit of each step")
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
@@ -44,7 +44,7 @@ func must(t *testing.T, err error) {
 }
 
 func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), *patience)
+	ctx, cancel := context.WithTimeout(t.Context(), *stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

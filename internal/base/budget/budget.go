@@ -12,26 +12,40 @@ const Small = 64 << 10
 
 // Budget is a number of bytes in use, and its limit. It is safe for concurrent use.
 type Budget struct {
-	limit   func() int64
-	process *footprint.Budget // may be nil
-	used    atomic.Int64
+	limit, base func() int64
+	process     *footprint.Budget // may be nil
+	used        atomic.Int64
 }
 
 // New returns an unused budget. limit returns the current limit in bytes, and must be fast.
-func New(limit func() int64) *Budget { return &Budget{limit: limit} }
+func New(limit func() int64) *Budget { return &Budget{limit: limit, base: limit} }
 
 // Limit returns the current limit in bytes.
 func (b *Budget) Limit() int64 { return b.limit() }
 
-// Within makes b a part of the budget of the process, and returns b. Call it before any other method.
-func (b *Budget) Within(process *footprint.Budget) *Budget {
+// Within makes b a part of the budget of the process, and returns b. Call it before any other method. base
+// returns the value of Base.
+func (b *Budget) Within(process *footprint.Budget, base func() int64) *Budget {
 	b.process = process
+	b.base = base
 	process.TrackBuffers(b.Used)
 	return b
 }
 
+// Base returns the bytes for which the data must make way. Anything above it is borrowed, and can be taken back. So
+// memory that stays in use for long, such as a cache, is limited to a fraction of Base.
+func (b *Budget) Base() int64 { return min(b.base(), b.process.MaxData()) }
+
 // Capacity returns the part of the limit for which the process has memory now.
-func (b *Budget) Capacity() int64 { return min(b.limit(), b.process.BufferRoom()) }
+func (b *Budget) Capacity() int64 {
+	if !b.InContainer() {
+		return b.limit()
+	}
+	return min(b.limit(), b.process.BufferRoom(b.base()))
+}
+
+// InContainer reports whether the process has a memory limit.
+func (b *Budget) InContainer() bool { return b.process.Limited() }
 
 // Used returns the bytes in use. They exceed the limit only after Add, or after the limit was lowered.
 func (b *Budget) Used() int64 { return b.used.Load() }
@@ -95,7 +109,8 @@ func (a *Account) take(n int, reserve bool) bool {
 	defer a.mu.Unlock()
 	limit := a.budget.unreserved()
 	if reserve || int64(n) <= Small-a.held.Load() {
-		limit = min(a.budget.Limit(), 2*a.budget.Capacity()) // the capacity may have fallen below the use
+		// The capacity may have fallen below the use.
+		limit = min(a.budget.Limit(), a.budget.Capacity()+a.budget.process.Headroom()/2)
 	}
 	if a.closed || !a.budget.takeUpTo(int64(n), limit) {
 		return false

@@ -33,10 +33,10 @@ func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
 		c := Default()
 		c.FitContainer(container<<20, originsOf(t, ServerTable()))
 		got := [5]int64{
-			c.MemoryLimit >> 20, c.BufferLimit >> 20, c.OutputLimit >> 20, c.MaxValueBytes >> 20, c.LogQueueBytes >> 20,
+			c.MemoryLimit >> 20, c.BufferBase() >> 20, c.OutputLimit >> 20, c.MaxValueBytes >> 20, c.LogQueueBytes >> 20,
 		}
 		if got != want {
-			t.Errorf("in %d MiB, memory-limit, buffer-limit, output-limit, max-value-bytes and log-queue-bytes "+
+			t.Errorf("in %d MiB, memory-limit, BufferBase, output-limit, max-value-bytes and log-queue-bytes "+
 				"are %v MiB, want %v", container, got, want)
 		}
 	}

@@ -1,6 +1,8 @@
 package config
 
 const (
+	defaultBufferLimit = 1 << 30
+
 	runtimeBytes  = 48 << 20 // Go's memory in a process without data and clients, with room for garbage
 	minQueueBytes = 4 << 20  // of a queue for the messages between nodes
 )
@@ -31,12 +33,24 @@ func (c *Server) FitContainer(bytes int64, from Origins) {
 	}
 }
 
-// FitBuffers lowers buffer-limit to a number of bytes, and the limits that must fit into it. It changes only
+// FitBuffers lowers BufferBase to a number of bytes, and the limits that must fit into it. It changes only
 // settings that were not set, and leaves room for the others.
 func (c *Server) FitBuffers(bytes int64, from Origins) {
 	lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], bytes/requestCopies)
 	lowerDefault(&c.OutputLimit, from["output-limit"], max(bytes/2, c.MaxValueBytes+queryOverheadBytes))
-	lowerDefault(&c.BufferLimit, from["buffer-limit"], max(bytes, c.OutputLimit, requestCopies*c.MaxValueBytes))
+	if from["buffer-limit"] == FromDefault {
+		c.containerBuffers = bytes
+	}
+}
+
+// BufferBase returns the size from which caches, stored replies and the number of connections get their limits. They
+// cannot return memory on demand, so they must not borrow it. It is buffer-limit, or a part of the container if
+// buffer-limit was not set.
+func (c *Server) BufferBase() int64 {
+	if c.containerBuffers == 0 || c.BufferLimit != defaultBufferLimit {
+		return c.BufferLimit
+	}
+	return min(c.BufferLimit, max(c.containerBuffers, c.OutputLimit, requestCopies*c.MaxValueBytes))
 }
 
 // lowerDefault goes by the origin of a setting, because a user may have chosen the same value as the default.

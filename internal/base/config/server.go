@@ -89,6 +89,7 @@ type Server struct {
 	MaxPipelineBytes         int64
 	OutputLimit              int64
 	BufferLimit              int64
+	containerBuffers         int64 // see BufferBase
 	WorkLimit                int
 	HandshakeTimeout         time.Duration
 	FrameTimeout             time.Duration
@@ -189,7 +190,7 @@ func Default() Server {
 		MaxQueryBytes:    512 << 20,
 		MaxPipelineBytes: 64 << 20,
 		OutputLimit:      256 << 20,
-		BufferLimit:      1 << 30,
+		BufferLimit:      defaultBufferLimit,
 		WorkLimit:        50_000_000,
 		HandshakeTimeout: 5 * time.Second,
 		FrameTimeout:     30 * time.Second,

@@ -32,6 +32,7 @@ type Budget struct {
 	tables   atomic.Int64
 	indexes  atomic.Int64
 	buffers  atomic.Pointer[func() int64]
+	sockets  func() int64
 
 	// The monitor sets these after each sample.
 	others     atomic.Int64 // the footprint without the tables
@@ -42,7 +43,7 @@ type Budget struct {
 
 // NewBudget returns the budget for a container of this size; 0: there is none.
 func NewBudget(container int64) *Budget {
-	b := &Budget{wake: make(chan struct{}, 1)}
+	b := &Budget{wake: make(chan struct{}, 1), sockets: func() int64 { return 0 }}
 	if container > 0 {
 		b.size = max(container-outsideBytes-container/100, minSize)
 	}
@@ -107,13 +108,21 @@ func (b *Budget) TrackBuffers(reserved func() int64) {
 	}
 }
 
+// TrackSockets sets the function that returns the kernel's memory for sockets, if the container pays for it. Call it
+// before Start.
+func (b *Budget) TrackSockets(bytes func() int64) { b.sockets = bytes }
+
 // BufferRoom returns how much clients and scripts may reserve in all. It is at least 1/16 of the budget, so that
 // clients can always read and delete.
-func (b *Budget) BufferRoom() int64 {
+//
+// Up to base, they may make the budget Short, and so displace data. Beyond it, they only borrow memory that the data
+// does not use. Otherwise they could drain a cache.
+func (b *Budget) BufferRoom(base int64) int64 {
 	if !b.Limited() {
 		return unlimited
 	}
-	return b.bufferRoom.Load()
+	room := b.bufferRoom.Load()
+	return max(min(room, base), room-b.Headroom()/4, b.size/16)
 }
 
 // Used returns the footprint, or 0 without a container.

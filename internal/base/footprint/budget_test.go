@@ -31,7 +31,27 @@ func TestMonitor_CountsAReservationOnceAndGarbageNever(t *testing.T) {
 		}
 	}
 	m.update(Sample{Live: 100 * mib, Cycles: 4}, 150*mib, unlimited)
-	if got, want := m.BufferRoom(), m.Size()/16; got != want {
+	if got, want := m.BufferRoom(32*mib), m.Size()/16; got != want {
 		t.Errorf("an exhausted budget has %d bytes for buffers, want %d", got, want)
+	}
+}
+
+func TestBufferRoom_LendsOnlyWhatTheDataDoesNotUse(t *testing.T) {
+	const base = 64 * mib
+	m := monitor{Budget: NewBudget(512 * mib)}
+	var buffers int64
+	m.TrackBuffers(func() int64 { return buffers })
+	// The buffers reserve all that they get. They allocate nothing, so no garbage collection sees them.
+	for cycles := range uint64(20) {
+		m.update(Sample{Cycles: cycles}, 0, unlimited)
+		buffers = m.BufferRoom(base)
+	}
+	if buffers < 300*mib || buffers > m.Size() || m.Level() >= Short {
+		t.Errorf("the buffers got %d MiB at level %d, want most of the budget without a shortage", buffers/mib, m.Level())
+	}
+	m.AddTables(10 * mib)
+	m.update(Sample{}, 10*mib, unlimited)
+	if room := m.BufferRoom(base); room >= buffers {
+		t.Errorf("the data has grown, but the buffers may keep %d of %d bytes", room, buffers)
 	}
 }

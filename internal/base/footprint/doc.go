@@ -14,5 +14,5 @@
 //
 // A nil *Budget, or one without a container, always has room. The simulator and embedded nodes use nil.
 //
-// The memory of the kernel, such as socket buffers, and other processes in the container are not counted.
+// Other processes in the container are not counted.
 package footprint

@@ -71,12 +71,16 @@ func (m *monitor) pause(growth int64) time.Duration {
 	return idlePause
 }
 
+func (m *monitor) reservedBuffers() int64 {
+	if reserved := m.buffers.Load(); reserved != nil {
+		return (*reserved)()
+	}
+	return 0
+}
+
 // update takes a sample and the size of the tables at that time. It returns Go's soft limit.
 func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
-	var buffers int64
-	if reserved := m.buffers.Load(); reserved != nil {
-		buffers = (*reserved)()
-	}
+	buffers := m.reservedBuffers()
 	indexes := m.indexes.Load()
 	if s.Cycles != m.cycles {
 		m.cycles = s.Cycles
@@ -87,11 +91,14 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	limit := heapLimit + indexes
 	if m.Limited() {
 		uncounted := max(s.Anonymous-tables-s.Runtime, 0) // such as the private tables of scripts
-		m.others.Store(needed + uncounted + max(buffers+indexes-m.reserved, 0))
+		measured := needed + uncounted + max(buffers+indexes-m.reserved, 0)
+		promised := s.Overhead + buffers + indexes // a reservation may be used long after it was made
+		sockets := m.sockets()
+		m.others.Store(max(measured, promised) + sockets)
 		margin := m.Headroom() / 8
-		m.bufferRoom.Store(max(buffers+(m.Room()+margin)/5*4, m.size/16))
+		m.bufferRoom.Store(buffers + (m.Room()+margin)/5*4)
 		m.wakeAbove.Store(tables + indexes + margin/2)
-		limit = min(limit, m.size-tables-uncounted-2*margin)
+		limit = min(limit, m.size-tables-uncounted-sockets-2*margin)
 	}
 	return max(limit, needed)
 }
@@ -102,7 +109,9 @@ func (m *monitor) collect(s Sample) bool {
 	const minPause, lowPause = 50 * time.Millisecond, 5 * time.Second
 	began := time.Now()
 	overdue := began.Sub(m.collectAfter)
-	urgent := m.Level() >= Short || (m.Limited() && s.Anonymous > m.size)
+	released := m.reserved - m.reservedBuffers() - m.indexes.Load()
+	loanEnded := released > m.Headroom()/2
+	urgent := m.Level() >= Short || loanEnded || (m.Limited() && s.Anonymous > m.size)
 	mayBeOutdated := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Room() < m.Headroom()
 	if overdue < 0 || !(urgent || (mayBeOutdated && overdue > lowPause)) {
 		return false

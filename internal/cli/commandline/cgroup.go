@@ -5,6 +5,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
 // CgroupMemory returns the smallest memory limit of this process's cgroup and those above it, or 0
@@ -44,4 +46,27 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 		return 0
 	}
 	return least
+}
+
+// NewBudget returns the memory budget of a process whose cgroup has this limit in bytes; 0: none.
+func NewBudget(limit int64, readFile func(string) ([]byte, error)) *footprint.Budget {
+	budget := footprint.NewBudget(limit)
+	budget.TrackSockets(cgroupSockets(readFile))
+	return budget
+}
+
+// cgroupSockets returns a function that reads the bytes in the cgroup's socket buffers. Only version 2 of cgroups counts
+// them against the limit. Elsewhere the result is 0.
+func cgroupSockets(readFile func(string) ([]byte, error)) func() int64 {
+	valueAfter := func(file, prefix string) string {
+		text, _ := readFile(file)
+		_, rest, _ := strings.Cut("\n"+string(text), "\n"+prefix)
+		value, _, _ := strings.Cut(rest, "\n")
+		return value
+	}
+	stat := path.Join("/sys/fs/cgroup", valueAfter("/proc/self/cgroup", "0::"), "memory.stat")
+	return func() int64 {
+		bytes, _ := strconv.ParseInt(valueAfter(stat, "sock "), 10, 64)
+		return bytes
+	}
 }

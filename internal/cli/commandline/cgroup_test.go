@@ -30,3 +30,14 @@ func TestCgroup_GivesItsMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestCgroup_GivesItsSocketBuffers(t *testing.T) {
+	files := map[string]string{
+		"/proc/self/cgroup":                   "0::/db.slice\n",
+		"/sys/fs/cgroup/db.slice/memory.stat": "anon 4096\nsock 8192\nvmalloc 0\n",
+	}
+	sockets := cgroupSockets(func(name string) ([]byte, error) { return []byte(files[name]), nil })
+	if got := sockets(); got != 8192 {
+		t.Errorf("the sockets have %d bytes, want 8192", got)
+	}
+}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
@@ -20,7 +19,7 @@ func run(env *Env, s config.Router, from config.Origins) error {
 	if cgroup > 0 {
 		s.Front.FitBuffers(cgroup/2, from)
 	}
-	budget := footprint.NewBudget(cgroup)
+	budget := commandline.NewBudget(cgroup, env.ReadFile)
 	defer budget.Start(s.HeapBytes)()
 	r, err := env.Start(app.RouterOptions{Settings: s, Budget: budget, Logger: logger})
 	if err != nil {

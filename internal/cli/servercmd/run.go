@@ -12,7 +12,6 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
@@ -37,11 +36,11 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	started := time.Now()
 	start := c
 	cgroup := commandline.CgroupMemory(env.ReadFile)
-	cfg.Budget = footprint.NewBudget(cgroup)
+	cfg.Budget = commandline.NewBudget(cgroup, env.ReadFile)
 	if cgroup > 0 {
 		c.FitContainer(cgroup, from)
 		logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
-			"memory_limit", c.MemoryLimit, "buffer_limit", c.BufferLimit, "max_value_bytes", c.MaxValueBytes)
+			"memory_limit", c.MemoryLimit, "max_value_bytes", c.MaxValueBytes)
 		if most := cfg.Budget.MaxData(); c.MemoryLimit > most {
 			logger.Warn("the cgroup has no room for memory-limit, so the node will be full earlier: "+
 				"lower memory-limit, or give the container more memory", "most_data", most)

@@ -102,7 +102,7 @@ func compiledBytes(all []library) (n int) {
 // checkSize returns an error if the libraries need more memory than compiled code may have. It allows a change
 // that does not increase their memory, so that a client can delete libraries after buffer-limit was lowered.
 func (f *Libraries) checkSize(all, before []library) error {
-	if most := script.CodeBytes(f.o.Buffers.Limit()); compiledBytes(all) > max(most, compiledBytes(before)) {
+	if most := script.CodeBytes(f.o.Buffers.Base()); compiledBytes(all) > max(most, compiledBytes(before)) {
 		return resp.Errf("the compiled libraries would need more than %d bytes: see buffer-limit", most)
 	}
 	return nil

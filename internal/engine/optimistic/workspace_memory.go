@@ -55,7 +55,7 @@ func (b *bufferBudget) Take(n int) error { return b.runner.Host.TakeBuffers(&b.a
 // TakeSpare implements script.Budget.
 func (b *bufferBudget) TakeSpare(n int) bool {
 	buffers := b.runner.Buffers
-	return buffers.Used()+int64(n) < buffers.Limit()/4 && b.account.Take(n)
+	return buffers.Used()+int64(n) < buffers.Base()/4 && b.account.Take(n)
 }
 
 // Give implements script.Budget.

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// The limit of each kind of memory is buffer-limit divided by these numbers.
+// The limit of each kind of memory is budget.Budget.Base divided by these numbers.
 var limitDivisors = statemachine.Kept{
 	statemachine.KeptLarge: 4, statemachine.KeptSmall: 32, statemachine.KeptSessions: 32, statemachine.KeptChanges: 16,
 }
@@ -47,7 +47,7 @@ func (c *ClientBudget) ChargeTo(b *budget.Budget) { c.buffers.CompareAndSwap(nil
 // request. It reports whether that will free memory within seconds.
 func (c *ClientBudget) FreeReplies() bool {
 	b := c.buffers.Load()
-	if b == nil || c.bytes[statemachine.KeptLarge].Load() < b.Limit()/pressureDivisor {
+	if b == nil || c.bytes[statemachine.KeptLarge].Load() < b.Base()/pressureDivisor {
 		return false
 	}
 	c.pressure.Store(pressureTicks)
@@ -81,14 +81,14 @@ func (c *ClientBudget) freeForLarge(bufferLimit int64, oldest bool) int64 {
 // full reports whether the node cannot store more large replies.
 func (c *ClientBudget) full() bool {
 	b := c.buffers.Load()
-	return b != nil && c.freeForLarge(b.Limit(), true) <= 0
+	return b != nil && c.freeForLarge(b.Base(), true) <= 0
 }
 
 // scarce reports whether half of the memory for large replies is used, or another node has none left.
 func (c *ClientBudget) scarce() bool {
 	b := c.buffers.Load()
 	return c.peers.AnyHasFlag(peers.RepliesFull) ||
-		(b != nil && c.freeForLarge(b.Limit(), false) <= c.bytes[statemachine.KeptLarge].Load())
+		(b != nil && c.freeForLarge(b.Base(), false) <= c.bytes[statemachine.KeptLarge].Load())
 }
 
 // ClientAccount is the memory that one replica keeps for clients. A follower cannot refuse an entry, so
@@ -146,7 +146,7 @@ func (a *ClientAccount) budget(id command.Session) (r command.ReplyBudget) {
 	if b == nil {
 		return r
 	}
-	limit := b.Limit()
+	limit := b.Base()
 	r = command.ReplyBudget{
 		Small: command.NoReplyBudget, Large: command.NoReplyBudget,
 		FewerSessions: a.aboveShare(statemachine.KeptSessions, limit),

@@ -253,8 +253,8 @@ func (l *Limiter) LogBytes(maxBytes int64) int64 {
 const (
 	// budgetTick is how often Maintain looks at the budget.
 	budgetTick = 100 * time.Millisecond
-	// patientTicks is how long writes wait for the budget before the limit is lowered.
-	patientTicks = 4
+	// ticksBeforeLowering is how long writes wait for the budget before the limit is lowered.
+	ticksBeforeLowering = 4
 )
 
 // Maintain returns free memory to the system as fast as writes take new memory, until ctx ends. If the budget stays
@@ -278,7 +278,7 @@ func (l *Limiter) Maintain(ctx context.Context) {
 			}
 		}
 		l.Usage.Maintain(l.tables.Tables())
-		if shortTicks > patientTicks {
+		if shortTicks > ticksBeforeLowering {
 			shortTicks = 0
 			l.Compact()
 			l.Usage.LowerLimit()

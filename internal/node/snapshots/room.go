@@ -173,10 +173,10 @@ func (r *Receiver) releaseMemory(group uint32, bytes int64) {
 // this replica.
 func (r *Receiver) loadWithinBudget(table *store.Table) snapshot.Sink {
 	usage := r.store.Memory
-	patience := 30 * time.Second
+	timeLeft := 30 * time.Second
 	return func(entries []store.Entry) error {
-		for patience > 0 && usage.ViewLevel() >= footprint.Short && timeutil.Sleep(r.Context, reservePause) {
-			patience -= reservePause
+		for timeLeft > 0 && usage.ViewLevel() >= footprint.Short && timeutil.Sleep(r.Context, reservePause) {
+			timeLeft -= reservePause
 		}
 		if usage.Budget().Level() >= footprint.Low {
 			table.FreeGarbage()

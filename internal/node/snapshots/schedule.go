@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 const (
@@ -49,6 +50,8 @@ func (p *roundPause) roundEnded(nowMs int64, err error, logFull bool) (again boo
 		p.freeAtFailure, _ = p.freeBytes()
 	}
 	switch {
+	case errors.Is(err, snapshot.ErrNoMemory): // closing the view has freed the memory
+		p.untilMs = nowMs + checkEvery.Milliseconds()
 	case err != nil:
 		p.untilMs = nowMs + retryAfter.Milliseconds()
 	case logFull && p.futileRounds >= p.keep:

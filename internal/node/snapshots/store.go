@@ -2,6 +2,7 @@ package snapshots
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math"
 	"sync/atomic"
@@ -65,6 +66,8 @@ type groupState struct {
 	publishing longlock.Mutex
 	// newest is the index of the newest snapshot on disk.
 	newest atomic.Uint64
+	// lackedMemory is set if the last snapshot was cancelled for lack of memory. Guarded by writing.
+	lackedMemory bool
 }
 
 // NewStore returns a Store that knows no snapshots yet. It does not touch the disk.
@@ -114,8 +117,14 @@ func (s *Store) capture(p *partition.Partition, known uint64) (snapshot.Meta, *s
 	m, view := p.Capture(known)
 	m.Partitions = uint32(s.Dir.Partitions)
 	m.Cluster = s.Dir.Cluster
+	if view != nil {
+		view.SpillTo(s.NewSpill(m))
+	}
 	return m, view
 }
+
+// NewSpill returns the temporary file for the view of a partition at m.Index.
+func (s *Store) NewSpill(m snapshot.Meta) store.Spill { return snapshot.NewSpill(s.FS, s.path, m) }
 
 // Write writes a snapshot of p and returns its size in bytes. It writes nothing if p has not changed since its
 // newest snapshot, or while p is being replaced or split.
@@ -135,9 +144,12 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	}
 	s.freeSpaceFor(p)
 	o := s.forView()
-	if p.Mode() == partition.ModeForming { // clients wait for this snapshot
+	clientsWait := p.Mode() == partition.ModeForming
+	if clientsWait || state.lackedMemory {
 		o.Pacer = nil
 		o.DutyCycle = nil
+	}
+	if clientsWait {
 		o.Memory = nil
 	}
 	o.BeforePublish = func(ctx context.Context) error {
@@ -147,6 +159,7 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return s.log.Sync(ctx)
 	}
 	info, err := snapshot.Write(ctx, s.FS, s.path, m, view, o)
+	state.lackedMemory = errors.Is(err, snapshot.ErrNoMemory)
 	if err != nil {
 		return 0, err
 	}

@@ -99,6 +99,10 @@ func (l *loop) pauseAccepting(err error) {
 	time.AfterFunc(acceptAgain, func() { l.post(func() { listen(unix.EPOLLIN) }) })
 }
 
+// maxUnsentInKernel limits the bytes that a socket keeps for a client that does not read. A container pays for them, and
+// the default is 4 MiB for each connection. Bytes in flight do not count, so a long link stays fast.
+const maxUnsentInKernel = 64 << 10
+
 // adopt adds a new connection to this loop.
 func (l *loop) adopt(fd int) {
 	c := &conn{loop: l, fd: int32(fd), events: unix.EPOLLIN}
@@ -110,6 +114,9 @@ func (l *loop) adopt(fd int) {
 	}
 	if idle := l.opts.Settings.Current().TCPKeepalive; idle != config.DefaultTCPKeepalive && remote != UnixPeer() {
 		setKeepalive(fd, idle) // after an error, the connection keeps the listener's options
+	}
+	if l.opts.Buffers != nil && l.opts.Buffers.InContainer() {
+		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentInKernel) // fails for Unix sockets
 	}
 	ses, refusal := l.opts.Host.Accept(c, remote, local)
 	if ses == nil && l.opts.TLS != nil { // the reason would cost a handshake

@@ -40,7 +40,7 @@ func (c *ConnBackend) windowSize() (requests int, budget int64) {
 		most = MaxNativeForwards
 	}
 	settings := c.proxy.Live.Current()
-	budget = min(settings.OutputLimit/4, settings.BufferLimit/4/max(c.proxy.Connections(), 1))
+	budget = min(settings.OutputLimit/4, settings.BufferBase()/4/max(c.proxy.Connections(), 1))
 	return c.window.Size(most, budget), budget
 }
 

@@ -161,7 +161,7 @@ func (fs *feeds) record(f *feed, e *wire.Event) {
 	}
 	charged := cap(f.events)
 	f.events = wire.AppendEvent(f.events, e)
-	limit := int(min(maxFeedBytes, fs.buffers.Limit()/feedShare/fs.active.Load()))
+	limit := int(min(maxFeedBytes, fs.buffers.Base()/feedShare/fs.active.Load()))
 	if len(f.events) > limit {
 		// This may cut an event in two. No reader has a position inside an event.
 		dropped := len(f.events) - limit/2

@@ -186,7 +186,7 @@ func (t *table) add(key string, reader *Tracker) {
 	}
 	t.readers[key] = append(known, reader)
 	t.charge(readerOverhead)
-	limit := int(t.buffers.Limit() / trackingShare)
+	limit := int(t.buffers.Base() / trackingShare)
 	for other := range t.readers {
 		if t.bytes <= limit {
 			return

@@ -32,8 +32,27 @@ func (s *Shared) trimPool() {
 	if s.LowOnBuffers() {
 		buffers.Trim(0)
 	} else {
-		buffers.Trim(int(s.Buffers.Capacity() / 4))
+		buffers.Trim(int(min(s.Buffers.Base(), s.Buffers.Capacity()) / 4))
 	}
+}
+
+// reclaimBorrowed ends the largest connections and scripts if the data needs the memory that they have borrowed.
+func (s *Shared) reclaimBorrowed() {
+	const maxEvictions = 16 // each one looks at all connections
+	for range maxEvictions {
+		excess := min(s.excess(), s.Buffers.Used()-s.Buffers.Base())
+		if excess <= 0 || !s.Buffers.InContainer() || s.evictAbove(0, excess) {
+			return
+		}
+	}
+}
+
+// bufferErrors returns the errors that name the limit in force.
+func (s *Shared) bufferErrors() (full, tooSmall error) {
+	if s.Buffers.Capacity() < s.Buffers.Limit() {
+		return request.ErrContainerFull, request.ErrContainerTooSmall
+	}
+	return request.ErrBuffersFull, request.ErrBuffersTooSmall
 }
 
 // TakeBuffers charges n bytes to an account. If the budget is used up, it ends a connection or script
@@ -48,15 +67,16 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	wanted := account.Held() + int64(n)
 	soon := s.HasNode() && s.Local.Memory.FreeReplies()
 	freed := s.evictAbove(2*wanted, s.Buffers.Shortfall(n))
+	full, tooSmall := s.bufferErrors()
 	switch {
 	case freed && account.TakeReserve(n): // until the evicted memory is free
 		return nil
 	case account.Take(n): // an earlier eviction has ended during the search
 		return nil
-	case !freed && wanted > s.Buffers.Limit()/2 && !soon:
-		return request.ErrBuffersTooSmall // another attempt would hardly help
+	case !freed && wanted > max(s.Buffers.Base(), s.Buffers.Capacity())/2 && !soon:
+		return tooSmall // another attempt would hardly help
 	}
-	return request.ErrBuffersFull
+	return full
 }
 
 // evictAbove reports whether lack bytes will be free in a moment. Unless earlier evictions free that
@@ -141,16 +161,16 @@ func (s *Shared) UseDriver(driver netloop.Driver) {
 // MaxConnections returns the maximum number of client connections.
 func (s *Shared) MaxConnections(c *config.Server) int {
 	byDescriptors := cmp.Or(s.Descriptors.Clients, c.MaxConnections) // 0: the limit on open files is unknown
-	return min(c.MaxConnections, s.connectionsWithin(c.BufferLimit), byDescriptors)
+	return min(c.MaxConnections, s.connectionsWithin(c.BufferBase()), byDescriptors)
 }
 
 // CheckConnections logs a warning if the process cannot have max-connections connections.
 func (s *Shared) CheckConnections(c *config.Server) {
 	switch most := s.MaxConnections(c); most {
 	case c.MaxConnections:
-	case s.connectionsWithin(c.BufferLimit):
+	case s.connectionsWithin(c.BufferBase()):
 		s.Logger.Warn("max-connections is above what buffer-limit allows: raise buffer-limit or lower max-connections",
-			"max_connections", c.MaxConnections, "buffer_limit", c.BufferLimit, "connections_allowed", most)
+			"max_connections", c.MaxConnections, "buffer_limit", c.BufferBase(), "connections_allowed", most)
 	default:
 		s.Logger.Warn("max-connections is above what the limit on open files allows: "+
 			"raise the limit (ulimit -n, LimitNOFILE) or lower the setting",

@@ -58,6 +58,7 @@ func (s *Shared) RunReaper() {
 	s.trimPool()
 	for range timeutil.Ticks(s.Ctx.Done(), reapEvery) {
 		s.trimPool()
+		s.reclaimBorrowed()
 		s.ReapAll(s.NowMs())
 		s.CheckLeaders()
 		s.Rates.Update(&s.Counters)

@@ -144,8 +144,9 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Limits:      nativeLimits(c),
 		Durability:  durabilityOf(o.Local.DurabilityName()),
 		Descriptors: netloop.DivideDescriptors(netloop.DescriptorLimit()),
-		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }).Within(o.Budget),
+		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }),
 	}
+	s.Buffers.Within(o.Budget, func() int64 { return o.Live.Current().BufferBase() })
 	s.Addr.Store(new(netip.AddrPort))
 	s.Ctx, s.Cancel = context.WithCancel(context.Background())
 	s.LoginLimiter = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock, s.noteLockout)
@@ -154,7 +155,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 	s.Scripts = script.New(script.Options{
 		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),
 		Budget:       compileBudget{s},
-		CacheBytes:   func() int { return script.CodeBytes(s.Buffers.Limit()) },
+		CacheBytes:   func() int { return script.CodeBytes(s.Buffers.Base()) },
 		CacheChanged: s.Buffers.Add,
 		Flushes:      s.ScriptFlushes,
 	})

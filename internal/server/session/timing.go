@@ -72,7 +72,7 @@ func (s *Shared) NoteSlow(ses *Session, command string, args []string, key metri
 	c := loggedCommand(ses, command, args)
 	c.Key = key
 	c.Seconds = took.Seconds()
-	s.SlowLog.Keep(c, s.Live.Current().SlowKept, s.Buffers.Limit()/16)
+	s.SlowLog.Keep(c, s.Live.Current().SlowKept, s.Buffers.Base()/16)
 	if took < metrics.SlowAfter {
 		return // only SLOWLOG has it
 	}
@@ -87,7 +87,7 @@ func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, most int, args
 	if ses.Meter.OfClient() {
 		c := loggedCommand(ses, "", args)
 		c.Bytes = int64(bytes)
-		log.Keep(c, most, s.Buffers.Limit()/64)
+		log.Keep(c, most, s.Buffers.Base()/64)
 	}
 }
 

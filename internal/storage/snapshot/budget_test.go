@@ -1,9 +1,13 @@
 package snapshot
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -22,33 +26,103 @@ func (v *interruptedView) Next(dst []store.Entry) []store.Entry {
 	return v.TableView.Next(dst)
 }
 
-func TestWrite_FailsIfAnExhaustedBudgetHasCancelledItsView(t *testing.T) {
-	budget := footprint.NewBudget(64 << 20)
+// writeDuringShortage writes a snapshot of 8 MB of zeros. Meanwhile the budget is exhausted, and all values change.
+func writeDuringShortage(t *testing.T, fs vfs.FS, spill store.Spill) (Info, error) {
+	budget := footprint.NewBudget(128 << 20)
 	usage := store.NewMemory(0).Within(budget)
 	table := store.New(store.Options{Memory: usage, Stripes: 4})
 	defer table.Close()
-	writeAll := func() {
+	writeAll := func(content byte) {
 		for i := range 4000 {
 			key := fmt.Append(nil, i)
 			h := table.Hash(key)
 			s := table.Stripe(h)
 			s.Lock()
-			s.Put(h, key, make([]byte, 2000), store.Meta{})
+			s.Put(h, key, bytes.Repeat([]byte{content}, 2000), store.Meta{})
 			s.Unlock()
 		}
 	}
-	writeAll()
+	writeAll(0)
 	view := &interruptedView{table.NewView(), func() {
 		budget.AddTables(budget.Size())
-		writeAll()
+		writeAll(1)
 		budget.AddTables(-budget.Size())
-		if saved := usage.Used() - usage.Data(); saved > 2<<20 {
-			t.Errorf("the view has saved %d bytes, want at most 2 MiB", saved)
+		if saved := usage.Used() - usage.Data(); saved > 4<<20 {
+			t.Errorf("the view keeps %d bytes in memory, want at most 4 MiB", saved)
 		}
 	}}
-	defer view.Close()
-	meta := Meta{Group: 1, Index: 1, Partitions: 1}
-	if _, err := Write(t.Context(), vfs.NewMem(), "/", meta, view, WriteOptions{Memory: usage}); !errors.Is(err, ErrNoMemory) {
-		t.Errorf("Write returned %v, want ErrNoMemory", err)
+	view.SpillTo(spill)
+	info, err := Write(t.Context(), fs, "/", spillMeta, view, WriteOptions{Memory: usage})
+	view.Close()
+	if leaked := usage.Used() - usage.Data(); leaked > 32<<10 {
+		t.Errorf("the closed view keeps %d bytes", leaked)
+	}
+	return info, err
+}
+
+var spillMeta = Meta{Group: 1, Index: 1, Partitions: 1}
+
+func TestWrite_SpillsOldValuesWhenTheBudgetIsExhausted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		info, err := writeDuringShortage(t, fs, NewSpill(fs, "/", spillMeta))
+		if err != nil {
+			t.Fatal(err)
+		}
+		old := map[string]bool{}
+		sink := func(entries []store.Entry) error {
+			for _, e := range entries {
+				if bytes.Equal(e.Value, make([]byte, 2000)) {
+					old[string(e.Key)] = true
+				}
+			}
+			return nil
+		}
+		if _, err := Load(fs, info.Path, func(Meta) (Sink, error) { return sink, nil }); err != nil || len(old) != 4000 {
+			t.Errorf("the snapshot has %d old values (error: %v), want 4000", len(old), err)
+		}
+		if files, _ := fs.List("/"); len(files) != 1 {
+			t.Errorf("the directory has %v, want only the snapshot", files)
+		}
+	})
+}
+
+// faultySpillDisk passes each write through a function.
+type faultySpillDisk struct {
+	vfs.FS
+	vfs.File
+	fault func([]byte) error
+}
+
+func (d *faultySpillDisk) Create(name string) (_ vfs.File, err error) {
+	d.File, err = d.FS.Create(name)
+	return d, err
+}
+
+func (d *faultySpillDisk) WriteAt(buf []byte, at int64) (int, error) {
+	if err := d.fault(buf); err != nil {
+		return 0, err
+	}
+	return d.File.WriteAt(buf, at)
+}
+
+func TestWrite_FailsIfTheViewCanNeitherGrowNorSpill(t *testing.T) {
+	for name, fault := range map[string]func([]byte) error{
+		"full disk": func([]byte) error { return syscall.ENOSPC },
+		"hung disk": func([]byte) error {
+			time.Sleep(time.Hour)
+			return nil
+		},
+		"flipped bit": func(buf []byte) error {
+			buf[0] ^= 1
+			return nil
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			spill := NewSpill(&faultySpillDisk{FS: vfs.NewMem(), fault: fault}, "/", spillMeta)
+			if _, err := writeDuringShortage(t, vfs.NewMem(), spill); !errors.Is(err, ErrNoMemory) {
+				t.Errorf("%s: Write returned %v, want ErrNoMemory", name, err)
+			}
+		})
 	}
 }

@@ -32,6 +32,7 @@ type Source interface {
 type cancellable interface {
 	AllowCancel()
 	Cancelled() bool
+	Spills() bool
 }
 
 // ErrNoMemory ends a write whose view has grown too large.
@@ -44,8 +45,8 @@ type WriteOptions struct {
 	Pacer *Pacer
 	// DutyCycle limits the share of a core that the writing uses.
 	DutyCycle *DutyCycle
-	// Memory counts the old values that the view keeps. While they take memory that the process needs, Pacer and
-	// DutyCycle do not apply. If they use it up, the write fails with ErrNoMemory.
+	// Memory counts the old values that the view keeps. While they take memory that the process needs, DutyCycle
+	// does not apply, nor does Pacer while they make writes wait. If they use it up, the write fails with ErrNoMemory.
 	Memory *store.Memory
 	// BeforePublish is called when the file is complete and durable under its temporary name. An error
 	// prevents the publication. The node uses it to make the log durable up to the snapshot's index: if a
@@ -178,10 +179,11 @@ func (w *fileWriter) addAll(img Source) error {
 		if err := w.ctx.Err(); err != nil {
 			return err
 		}
-		switch w.memory.ViewLevel() {
-		case footprint.Exhausted:
+		level := w.memory.ViewLevel()
+		if level == footprint.Exhausted {
 			return ErrNoMemory
-		case footprint.Ample:
+		}
+		if hurry := level >= footprint.Low || (isView && view.Spills()); !hurry {
 			if err := w.duty.Rest(w.ctx); err != nil {
 				return err
 			}

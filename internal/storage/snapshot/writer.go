@@ -158,7 +158,7 @@ func (w *fileWriter) pack(body []byte) []byte {
 // the log's own syncs meanwhile, stay short.
 func (w *fileWriter) write(b []byte) error {
 	pacer := w.pacer
-	if w.memory.ViewLevel() >= footprint.Low {
+	if w.memory.ViewLevel() >= footprint.Short {
 		pacer = nil
 	}
 	if err := pacer.Wait(w.ctx, len(b)); err != nil {

@@ -67,11 +67,18 @@ func (m *Memory) addSaved(n int64) {
 	m.saved.Add(n)
 }
 
+// viewsShouldSpill reports whether the views' queues have grown as far as the budget allows. It becomes true before
+// viewsLag, so writes wait only for views that cannot spill.
+func (m *Memory) viewsShouldSpill() bool {
+	headroom := m.budget.Headroom()
+	return m.budget.Room() < headroom && m.saved.Load() > headroom/10
+}
+
 // viewsLag reports whether writes should wait for the readers of views before the budget is short. A write saves
 // a whole range of entries, so the writes in flight can need many times their size.
 func (m *Memory) viewsLag() bool {
 	headroom := m.budget.Headroom()
-	return m.budget.Room() < headroom && m.saved.Load() > headroom/4
+	return m.budget.Room() < headroom/2 && m.saved.Load() > headroom/4
 }
 
 // free returns the resident bytes of the tables that are not in use.

@@ -30,7 +30,9 @@ type TableView struct {
 	views  []stripeView
 	queued atomic.Uint64 // stripes whose view has entries in its queue
 
-	cancellable, cancelled atomic.Bool // see AllowCancel
+	cancellable, cancelled atomic.Bool           // see AllowCancel
+	spill                  atomic.Pointer[Spill] // see SpillTo
+	spills                 atomic.Bool
 
 	at     int // stripe that the walk has reached
 	from   *stripeView
@@ -58,9 +60,10 @@ type stripeView struct {
 // saved is a buffer of entries outside the Go heap. Each entry is a length followed by the start of a
 // block, or 0 and a ref for a pinned block.
 type saved struct {
-	p    unsafe.Pointer
-	size int
-	len  int
+	p         unsafe.Pointer // nil: the entries are in the Spill
+	size      int
+	len       int
+	spilledAt int64
 }
 
 const (
@@ -139,7 +142,7 @@ func (i *TableView) Next(dst []Entry) []Entry {
 			}
 			return dst
 		}
-		i.handed = i.ready[0]
+		i.handed = i.from.load(i.ready[0])
 		i.ready = i.ready[1:]
 		dst = i.from.decode(i.handed, dst, &i.large)
 	}
@@ -156,17 +159,18 @@ func (i *TableView) Close() {
 	for n := range i.views {
 		v := &i.views[n]
 		v.stripe.Lock()
+		v.detach()
+		v.stripe.Unlock()
+	}
+	for n := range i.views {
+		v := &i.views[n]
 		if v == i.from {
 			v.queue = append(v.queue, i.ready...)
 		}
-		v.detach()
-		for _, b := range v.queue {
-			v.unpin(b)
-			v.free(b)
-		}
-		v.free(v.spare)
-		i.table.drop(v.shard)
-		v.stripe.Unlock()
+		v.release()
+	}
+	if spill := i.spill.Load(); spill != nil {
+		(*spill).Close()
 	}
 	i.views = nil
 	i.ready = nil
@@ -174,6 +178,21 @@ func (i *TableView) Close() {
 	i.large = flattener{}
 	i.queued.Store(0)
 	i.table.unmapIfClosed()
+}
+
+// release frees the queue of a detached view.
+func (v *stripeView) release() {
+	for _, b := range v.queue {
+		b = v.load(b)
+		v.stripe.Lock()
+		v.unpin(b)
+		v.stripe.Unlock()
+		v.free(b)
+	}
+	v.stripe.Lock()
+	defer v.stripe.Unlock()
+	v.free(v.spare)
+	v.view.table.drop(v.shard)
 }
 
 // freeLastBuffer frees the buffer that Next returned last.
@@ -293,6 +312,7 @@ func (v *stripeView) put(ref uint32) int {
 func (v *stripeView) extend(n int) []byte {
 	last := len(v.queue) - 1
 	if last < 0 || v.queue[last].size-v.queue[last].len < n {
+		v.spillLast()
 		b := v.spare
 		v.spare = saved{}
 		if b.p != nil && b.size < n {
@@ -301,8 +321,7 @@ func (v *stripeView) extend(n int) []byte {
 		}
 		if b.p == nil {
 			b.size = max(savedSize, int(pageRound(uint64(n))))
-			b.p = v.stripe.table.src.alloc(uintptr(b.size))
-			v.shard.mem.addSaved(int64(b.size))
+			b.p = v.allocate(b.size)
 		}
 		v.queue = append(v.queue, b)
 		last++
@@ -311,6 +330,12 @@ func (v *stripeView) extend(n int) []byte {
 	w := unsafe.Slice((*byte)(unsafe.Add(b.p, b.len)), n)
 	b.len += n
 	return w
+}
+
+// allocate maps the memory for a buffer.
+func (v *stripeView) allocate(size int) unsafe.Pointer {
+	v.shard.mem.addSaved(int64(size))
+	return v.stripe.table.src.alloc(uintptr(size))
 }
 
 // free unmaps a buffer.

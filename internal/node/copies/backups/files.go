@@ -55,6 +55,9 @@ type backupPart struct {
 func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	part := &backupPart{view: view, written: make(chan struct{})}
 	part.ctx, part.cancel = context.WithCancel(m.ctx)
+	if m.Disk != nil {
+		view.SpillTo(m.Disk.NewSpill(view.Meta))
+	}
 	backup.add(part)
 	if m.Disk == nil {
 		return

@@ -15,12 +15,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Disk writes the files of a node with a data directory. *snapshots.Store implements it.
 type Disk interface {
 	// OpenForBackup returns a snapshot file with these entries. The file also implements io.ReaderAt.
 	OpenForBackup(ctx context.Context, m snapshot.Meta, entries snapshot.Source) (io.ReadCloser, snapshot.Info, error)
+	// NewSpill returns the temporary file for a view.
+	NewSpill(m snapshot.Meta) store.Spill
 }
 
 // ManagerOptions configure a Manager.

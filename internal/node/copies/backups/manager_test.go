@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -54,6 +55,8 @@ func check(t *testing.T, err error) {
 
 // diskFunc is a Disk.
 type diskFunc func(context.Context, snapshot.Meta, snapshot.Source) (io.ReadCloser, snapshot.Info, error)
+
+func (diskFunc) NewSpill(m snapshot.Meta) store.Spill { return snapshot.NewSpill(vfs.NewMem(), "/", m) }
 
 func (f diskFunc) OpenForBackup(ctx context.Context, m snapshot.Meta, s snapshot.Source) (io.ReadCloser, snapshot.Info, error) {
 	return f(ctx, m, s)

@@ -1,0 +1,96 @@
+package snapshot
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// spillTimeout is how long a hung disk can hold up the writers of a table.
+const spillTimeout = 300 * time.Millisecond
+
+var errSpillStalled = errors.New("an earlier write to the spill file has not finished")
+
+// spillFile is a temporary file that is created by the first Put. Each buffer is followed by its CRC-32.
+type spillFile struct {
+	open    func() (vfs.File, error)
+	end     atomic.Int64
+	stalled atomic.Int32 // writes that have timed out, and are still running
+	writing sync.WaitGroup
+}
+
+// NewSpill returns the store.Spill for the view of a snapshot. After a crash, [Clean] removes its file.
+func NewSpill(fs vfs.FS, dir string, m Meta) store.Spill {
+	return &spillFile{open: sync.OnceValues(func() (vfs.File, error) {
+		path := temporary(dir, m)
+		file, err := fs.Create(path)
+		return &transient{file, fs, path}, err
+	})}
+}
+
+// Put implements store.Spill.
+func (s *spillFile) Put(buf []byte) (int64, error) {
+	if s.stalled.Load() > 0 {
+		return 0, errSpillStalled
+	}
+	record := append(buffers.Get(len(buf)+crc32.Size), buf...) // the write may outlive buf
+	record = binary.LittleEndian.AppendUint32(record, crc32.ChecksumIEEE(buf))
+	at := s.end.Add(int64(len(record))) - int64(len(record))
+	written := make(chan error, 1)
+	s.writing.Go(func() {
+		file, err := s.open()
+		if err == nil {
+			_, err = file.WriteAt(record, at)
+		}
+		buffers.Put(record)
+		written <- err
+	})
+	select {
+	case err := <-written:
+		return at, err
+	case <-time.After(spillTimeout):
+		s.stalled.Add(1)
+		s.writing.Go(func() {
+			<-written
+			s.stalled.Add(-1)
+		})
+		return 0, errSpillStalled
+	}
+}
+
+// Get implements store.Spill.
+func (s *spillFile) Get(buf []byte, at int64) error {
+	file, err := s.open()
+	if err != nil {
+		return err
+	}
+	var sum [crc32.Size]byte
+	if _, err := file.ReadAt(buf, at); err != nil {
+		return err
+	}
+	if n, err := file.ReadAt(sum[:], at+int64(len(buf))); n < len(sum) {
+		return err
+	}
+	if binary.LittleEndian.Uint32(sum[:]) != crc32.ChecksumIEEE(buf) {
+		return ErrCorrupt
+	}
+	return nil
+}
+
+// Close implements store.Spill.
+func (s *spillFile) Close() {
+	if s.end.Load() == 0 {
+		return
+	}
+	s.writing.Wait()
+	if file, err := s.open(); err == nil {
+		_ = file.Close() // the next start removes the file otherwise
+	}
+}
