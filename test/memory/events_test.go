@@ -5,8 +5,10 @@ package memory
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
 var events = []struct {
@@ -29,16 +32,51 @@ var events = []struct {
 	{"follower", (*row).pauseFollower, true},
 	{"scripts", (*row).largeScripts, false},
 	{"clients", (*row).manyClients, false},
+	{"router", (*row).router, true},
 	{"index", (*row).newIndex, false},
 	{"split", (*row).split, true},
 	{"grow", (*row).grow, true},
 }
 
+// snapshot also sends writes that never wait for memory. Each makes the snapshot keep the old values of many keys.
 func (r *row) snapshot(t *testing.T) {
+	var expires [][]string
+	w := r.writers[0]
+	for _, key := range w.acknowledged[max(len(w.acknowledged)-5000, 0):] {
+		expires = append(expires, w.expand("EXPIRE K 100000", key, 0))
+	}
 	defer r.load(t)()
 	c := r.dial(t)
 	c.Timeout = *stepTimeout
-	c.Want("+OK", "SAVE")
+	c.Send("SAVE")
+	timeutil.Sleep(t.Context(), 50*time.Millisecond)
+	r.dial(t).Pipeline(expires)
+	if reply := c.Receive(); !resptest.Match(reply, "+OK") {
+		t.Errorf("SAVE returned %q", reply)
+	}
+}
+
+// router repeats manyClients through a router in a cgroup of its own.
+func (r *row) router(t *testing.T) {
+	node := r.addr
+	defer func() { r.addr = node }()
+	port := testports.Take(t, 2)
+	r.addr = fmt.Sprint("127.0.0.1:", port)
+	admin := fmt.Sprint("127.0.0.1:", port+1)
+	command := []string{clustertest.Router(t), "--cluster", node, "--addr", r.addr, "--admin-addr", admin}
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	must(t, err)
+	defer log.Close()
+	router, err := clustertest.StartProgram(slices.Concat(r.inCgroup, command), nil, log)
+	must(t, err)
+	defer router.Wait()
+	defer router.Signal(syscall.SIGKILL)
+	must(t, clustertest.Poll(within(t), func() error {
+		_, err := clustertest.Fetch(t.Context(), "http://"+admin+"/ready")
+		return err
+	}))
+	r.manyClients(t)
+	r.replace(t, 8*mib)
 }
 
 // slowBackup lets the client run for only a quarter of the time.
@@ -180,8 +218,16 @@ func (r *row) split(t *testing.T) {
 	must(t, r.startWriters(within(t), t, r.bytes, false)())
 }
 
+// grow adds a node to the full cluster. It must take over some data.
 func (r *row) grow(t *testing.T) {
-	_, err := r.Add(within(t))
+	added, err := r.Add(within(t))
 	must(t, err)
+	c := resptest.Dial(t, added.Addr)
+	must(t, clustertest.Poll(within(t), func() error {
+		if bytes := memoryInfo(c)["resident_data"]; bytes < r.bytes/8 {
+			return fmt.Errorf("the new node has only %d bytes", bytes)
+		}
+		return nil
+	}))
 	r.settle(t)
 }

@@ -77,8 +77,10 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 // row is a node or a cluster with its writers.
 type row struct {
 	*clustertest.Cluster
-	bytes   int // of each cgroup
-	writers []*writer
+	bytes    int      // of each cgroup
+	inCgroup []string // see inCgroups
+	addr     string   // of the server that the clients use
+	writers  []*writer
 }
 
 func startRow(t *testing.T, bytes, nodes int, d dataType) *row {
@@ -86,10 +88,11 @@ func startRow(t *testing.T, bytes, nodes int, d dataType) *row {
 	if d.evicts() {
 		args = append(args, "--eviction", "allkeys-lru")
 	}
-	r := &row{bytes: bytes}
+	r := &row{bytes: bytes, inCgroup: inCgroups(t, bytes)}
 	r.Cluster = clustertest.Start(t, clustertest.Options{
-		Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Args: args, Prefix: inCgroups(t, bytes),
+		Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Args: args, Prefix: r.inCgroup,
 	})
+	r.addr = r.Node(1).Addr
 	for i := range 4 {
 		r.writers = append(r.writers, &writer{dataType: d, next: i << 32})
 	}
@@ -98,7 +101,7 @@ func startRow(t *testing.T, bytes, nodes int, d dataType) *row {
 
 func (r *row) run(t *testing.T) {
 	must(t, r.startWriters(within(t), t, r.bytes, false)())
-	if info := r.info(t); info["used_memory"] < info["maxmemory"]/10*9 {
+	if info := memoryInfo(r.dial(t)); info["used_memory"] < info["maxmemory"]/10*9 {
 		t.Fatalf("the node is full too early: %v", info)
 	}
 	for _, e := range events {
@@ -115,7 +118,7 @@ func (r *row) run(t *testing.T) {
 	for _, w := range r.writers {
 		w.verify(t, r.dial(t))
 	}
-	info := r.info(t)
+	info := memoryInfo(r.dial(t))
 	sum := 0
 	for name, bytes := range info {
 		if strings.HasPrefix(name, "resident_") {
@@ -127,12 +130,12 @@ func (r *row) run(t *testing.T) {
 	}
 }
 
-func (r *row) dial(t *testing.T) *resptest.Client { return resptest.Dial(t, r.Node(1).Addr) }
+func (r *row) dial(t *testing.T) *resptest.Client { return resptest.Dial(t, r.addr) }
 
-// info returns the numbers of INFO memory.
-func (r *row) info(t *testing.T) map[string]int {
+// memoryInfo returns the numbers of INFO memory.
+func memoryInfo(c *resptest.Client) map[string]int {
 	numbers := map[string]int{}
-	for _, field := range regexp.MustCompile(`(\w+):(\d+)\r`).FindAllStringSubmatch(r.dial(t).Do("INFO memory"), -1) {
+	for _, field := range regexp.MustCompile(`(\w+):(\d+)\r`).FindAllStringSubmatch(c.Do("INFO memory"), -1) {
 		numbers[field[1]], _ = strconv.Atoi(field[2])
 	}
 	return numbers
@@ -165,10 +168,10 @@ func (r *row) replace(t *testing.T, bytes int) {
 	must(t, r.startWriters(within(t), t, bytes, true)())
 }
 
-// load replaces data until stop is called. The writers may lose their connections meanwhile.
+// load replaces about half of the data, or less if stop is called earlier. The writers may lose their connections.
 func (r *row) load(t *testing.T) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	wait := r.startWriters(ctx, t, 1<<50, true)
+	wait := r.startWriters(ctx, t, r.bytes/3, true)
 	return func() {
 		cancel()
 		_ = wait()

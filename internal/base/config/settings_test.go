@@ -28,7 +28,7 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 		after := reflect.ValueOf(c)
 		var changed []string
 		for i := range after.NumField() {
-			if !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
+			if after.Field(i).CanInterface() && !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
 				changed = append(changed, after.Type().Field(i).Name)
 			}
 		}
@@ -42,7 +42,7 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 		bound[changed[0]] = s.Name
 	}
 	for i, typ := 0, reflect.TypeFor[Server](); i < typ.NumField(); i++ {
-		if bound[typ.Field(i).Name] == "" {
+		if typ.Field(i).IsExported() && bound[typ.Field(i).Name] == "" {
 			t.Errorf("no setting sets Server.%s", typ.Field(i).Name)
 		}
 	}

@@ -99,8 +99,8 @@ func (l *loop) pauseAccepting(err error) {
 	time.AfterFunc(acceptAgain, func() { l.post(func() { listen(unix.EPOLLIN) }) })
 }
 
-// maxUnsentInKernel limits the bytes that a socket keeps for a client that does not read. A container pays for them, and
-// the default is 4 MiB for each connection. Bytes in flight do not count, so a long link stays fast.
+// maxUnsentInKernel limits the bytes that a socket keeps for a client that does not read. A container pays for them,
+// and the default is 4 MiB for each connection. Bytes in flight do not count, so a long link stays fast.
 const maxUnsentInKernel = 64 << 10
 
 // adopt adds a new connection to this loop.
