@@ -72,7 +72,7 @@ func (r *row) router(t *testing.T) {
 	defer router.Wait()
 	defer router.Signal(syscall.SIGKILL)
 	must(t, clustertest.Poll(within(t), func() error {
-		_, err := clustertest.Fetch(t.Context(), "http://"+admin+"/ready")
+		_, err := clustertest.Fetch(t.Context(), admin+"/readyz")
 		return err
 	}))
 	r.manyClients(t)
