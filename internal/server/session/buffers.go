@@ -169,7 +169,8 @@ func (s *Shared) CheckConnections(c *config.Server) {
 	switch most := s.MaxConnections(c); most {
 	case c.MaxConnections:
 	case s.connectionsWithin(c.BufferBase()):
-		s.Logger.Warn("max-connections is above what buffer-limit allows: raise buffer-limit or lower max-connections",
+		s.Logger.Warn("max-connections is above what buffer-limit allows, or the container if that is not set: "+
+			"raise buffer-limit or lower max-connections",
 			"max_connections", c.MaxConnections, "buffer_limit", c.BufferBase(), "connections_allowed", most)
 	default:
 		s.Logger.Warn("max-connections is above what the limit on open files allows: "+
