@@ -44,6 +44,13 @@ func (a *arena) reset() {
 	a.usedTables = 0
 }
 
+// exhaust makes all further values of this run come from the heap, so that they can outlive it.
+func (a *arena) exhaust() {
+	a.numbers = nil
+	a.usedStrings = len(a.strings)
+	a.usedTables = len(a.tables)
+}
+
 // recycle empties a table, unless it is too large to be kept.
 func recycle(t *lua.LTable) bool {
 	f := fieldsOf(t)

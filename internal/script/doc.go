@@ -30,7 +30,8 @@
 //   - A run depends on its Input and on the functions in it alone: on no clock, random number,
 //     address or map order. A run that is repeated makes the same calls and has the same result.
 //   - Nothing of a run is visible to the next one. Globals and libraries are read-only
-//     (machine.seal); settings of cjson and the seed of math.random are reset.
+//     (machine.seal); settings of cjson and the seed of math.random are reset, and so is all that a
+//     function has changed in its library (instance.go).
 //   - Control.Stop ends any script, also one that catches errors or is inside a long pattern match (meter.go).
 //   - A Quota ends a run in the same way, without a timer or a second goroutine.
 //   - A call stack, a nesting of calls between Go and Lua, and the source's nesting are bounded as

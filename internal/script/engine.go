@@ -33,10 +33,11 @@ type Options struct {
 
 // Engine compiles and runs scripts. Its methods may be called by several goroutines concurrently.
 type Engine struct {
-	options Options
-	natives natives
-	cache   *cache
-	idle    []atomic.Pointer[machine] // nil: a free place
+	options    Options
+	natives    natives
+	cache      *cache
+	idle       []atomic.Pointer[machine] // nil: a free place
+	generation atomic.Uint64             // counts the calls of LibrariesChanged
 }
 
 // New returns an engine with an empty cache.
@@ -71,7 +72,8 @@ type Script struct {
 	chunk  *chunk
 	bytes  int
 	// function is set for a function of a library, whose code is the script.
-	function string
+	function      string
+	instanceBytes int // of its library: see libraryState
 }
 
 // Digest is the script's name for EVALSHA.
@@ -214,12 +216,14 @@ func (e *Engine) take() *machine {
 			return vm
 		}
 	}
-	return newVM(e.options, e.natives)
+	vm := newVM(e.options, e.natives)
+	vm.generation = e.generation.Load()
+	return vm
 }
 
-// release keeps a machine for the next run, unless it is broken or enough are idle.
+// release keeps a machine for the next run, unless it is broken or outdated, or enough are idle.
 func (e *Engine) release(vm *machine) {
-	if vm.broken {
+	if vm.broken || vm.generation != e.generation.Load() {
 		return
 	}
 	for i := range e.idle {

@@ -95,7 +95,7 @@ func baseGetMetatable(L thread) int {
 	case *lua.LTable:
 		if v == L.environment {
 			meta = L.globalMeta
-		} else if L.sealed[v] == nil {
+		} else if L.open(v) == v {
 			meta = L.protected(v.Metatable)
 		}
 	}
@@ -122,6 +122,9 @@ func baseSetMetatable(L thread) int {
 	L.writable(t)
 	if L.protected(t.Metatable) != t.Metatable {
 		L.fail("cannot change a protected metatable")
+	}
+	if table, ok := meta.(*lua.LTable); ok {
+		L.thaw(table) // gopher-lua reads the fields of a metatable directly
 	}
 	t.Metatable = meta
 	L.SetTop(1)

@@ -203,6 +203,7 @@ func tableConcat(L thread) int {
 }
 
 func tableForeach(L thread) int {
+	L.thaw(L.table(1)) // the loop must see the changes that its function makes
 	t := L.content(1)
 	fn := L.function(2)
 	for key, value := range pairs(t) {
@@ -214,6 +215,7 @@ func tableForeach(L thread) int {
 }
 
 func tableForeachi(L thread) int {
+	L.thaw(L.table(1)) // the loop must see the changes that its function makes
 	t := L.content(1)
 	fn := L.function(2)
 	for i, n := 1, tableLength(t); i <= n; i++ {

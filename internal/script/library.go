@@ -3,7 +3,6 @@ package script
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 //	#!lua name=counters
 //	redis.register_function('raise', function(keys, args) return redis.call('INCRBY', keys[1], args[1]) end)
 //
-// Each call of a function executes the library's code again, on a new set of local variables.
+// Each call of a function finds the library's variables and tables as its code has left them: see instance.
 type Library struct {
 	Name      string
 	Functions []*Function // in the order of registration
@@ -51,6 +50,14 @@ func (e *Engine) ReloadLibrary(source string) (*Library, error) {
 	return e.loadLibrary(source, unlimited{})
 }
 
+// LibrariesChanged frees the machines, because their instances keep deleted libraries in memory.
+func (e *Engine) LibrariesChanged() {
+	e.generation.Add(1)
+	for i := range e.idle {
+		e.idle[i].Store(nil)
+	}
+}
+
 func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 	name, body, err := parseLibraryHeader(source)
 	if err != nil {
@@ -60,12 +67,11 @@ func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ERR Error compiling function: %w", err)
 	}
-	all := &registration{}
 	control := new(Control)
 	limit := time.AfterFunc(loadTime, func() { control.Stop(errLoadTimeout) })
 	defer limit.Stop()
 	vm := e.take()
-	err = vm.register(&Script{source: source, chunk: c}, all, &Input{Control: control, Budget: budget})
+	all, err := vm.register(&Script{source: source, chunk: c}, &Input{Control: control, Budget: budget})
 	e.release(vm)
 	if err != nil {
 		return nil, err
@@ -74,7 +80,9 @@ func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 		return nil, errors.New("ERR No functions registered")
 	}
 	for _, f := range all.functions {
-		f.Script = Script{digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name}
+		f.Script = Script{
+			digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name, instanceBytes: all.instanceBytes,
+		}
 	}
 	return &Library{Name: name, Functions: all.functions, Bytes: c.size() + len(source) + all.bytes}, nil
 }
@@ -129,43 +137,45 @@ func validName(name string) bool {
 
 // registration is what the code of a library has registered.
 type registration struct {
-	only      string // the name of the function that will be called; "": all are wanted
-	functions []*Function
-	bytes     int            // of functions
-	callback  *lua.LFunction // of the function named only
+	functions     []*Function
+	callbacks     map[string]*lua.LFunction // valid only during the run
+	bytes         int                       // of functions
+	instanceBytes int                       // see libraryState; only register sets it
 }
 
 // register executes the code of a library, which sees nothing but redis.register_function and a few relatives.
-func (vm *machine) register(s *Script, into *registration, in *Input) error {
+func (vm *machine) register(s *Script, in *Input) (*registration, error) {
 	vm.begin(s, in)
 	defer vm.end()
-	if failure := vm.registerFunctions(s, into); failure != nil {
-		return errors.New("ERR Error registering functions: " + vm.errorText(failure))
+	all, failure := vm.registerFunctions(s)
+	if failure != nil {
+		return nil, errors.New("ERR Error registering functions: " + vm.errorText(failure))
 	}
-	return nil
+	all.instanceBytes = stateOf(all.callbacks).bytes
+	return all, nil
 }
 
-func (vm *machine) registerFunctions(s *Script, into *registration) *lua.ApiError {
-	vm.registration = into
+func (vm *machine) registerFunctions(s *Script) (*registration, *lua.ApiError) {
+	vm.registration = &registration{callbacks: map[string]*lua.LFunction{}}
 	vm.show(vm.loading)
 	defer func() {
 		vm.registration = nil
 		vm.show(vm.globals)
 	}()
-	vm.showLists(false)
 	vm.pushMain(s.chunk)
 	failure := thread{vm, vm.state}.protectRun(0)
 	vm.state.SetTop(0)
-	return failure
+	return vm.registration, failure
 }
 
 // pushFunction pushes the callback of a library's function, with its arguments.
 func (vm *machine) pushFunction(s *Script, in *Input) *lua.ApiError {
-	wanted := registration{only: s.function}
-	if failure := vm.registerFunctions(s, &wanted); failure != nil {
+	vm.showLists(false)
+	callback, failure := vm.callback(s)
+	if failure != nil {
 		return failure
 	}
-	vm.state.Push(wanted.callback)
+	vm.state.Push(callback)
 	vm.state.Push(vm.fill(vm.keys, in.Keys))
 	vm.state.Push(vm.fill(vm.args, in.Args))
 	return nil
@@ -223,14 +233,9 @@ func registerFunction(L thread, own string) int {
 	}
 	switch {
 	case problem != "":
-	case into.only != "":
-		if f.Name == into.only {
-			into.callback = callback.(*lua.LFunction)
-		}
-		return 0
 	case !validName(f.Name):
 		problem = badName
-	case slices.ContainsFunc(into.functions, func(other *Function) bool { return other.Name == f.Name }):
+	case into.callbacks[f.Name] != nil:
 		problem = "Function already exists in the library"
 	}
 	if problem != "" {
@@ -242,6 +247,7 @@ func registerFunction(L thread, own string) int {
 	f.Name = strings.Clone(f.Name)
 	f.Description = strings.Clone(f.Description)
 	into.bytes += size
+	into.callbacks[f.Name] = callback.(*lua.LFunction)
 	into.functions = append(into.functions, f)
 	return 0
 }

@@ -71,12 +71,77 @@ func TestFunctions_AreCalledWithTheirKeysAndArguments(t *testing.T) {
 	resptest.Check(t, evaluate(e, "return {type(KEYS), type(redis.register_function)}"), []any{"table", "nil"})
 }
 
+// Each call must give the same reply as a script that builds the library's state itself.
 func TestLibrary_NothingOfACallIsVisibleToTheNext(t *testing.T) {
+	const state = `local n, text, list = 1000.5 % 700, 'a' .. 'b', {3, 1, 2} ` +
+		`local record = {x = 1, inner = {y = 2}, [true] = list} ` +
+		`local class = {name = 'c', __add = function() return 7 end} class.__index = class ` +
+		`function class.raise() n = n + 1 return n end ` +
+		`local verbatim, failure = {format = 'txt', string = 's'}, {err = 'MY x'} ` +
+		`local letters = ('abc'):gmatch('.') `
 	e := New(Options{})
-	f := loadFunction(t, e, "local n = 0 redis.register_function('f', function() n = n + 1 return n end)")
-	for range 3 {
-		resptest.Check(t, callFunction(e, f), 1)
+	for _, body := range []string{
+		"n = n + 1 text = text .. n return text",
+		"return class.raise()",
+		"(function() n = n + 1 end)() return n",
+		"return coroutine.wrap(function() n = n + 1 list[1] = list[1] + n return list end)()",
+		"record.inner.y = record.inner.y + 1 record[true][#list + 1] = 9 return {record.inner.y, list}",
+		"local x = record.x record.x = nil return {x, (next(record))}",
+		"rawset(list, 1, rawget(list, 1) + 1) return list",
+		"table.insert(list, 5) return list",
+		"return table.remove(list)",
+		"local first = list[1] table.sort(list) return {first, list}",
+		"local old = type(getmetatable(record)) setmetatable(record, class) return {old, record.name, record + 1}",
+		"local o = setmetatable({}, class) getmetatable(o).name = o.name .. '!' return o.name",
+		"local o = setmetatable({}, {__index = record, __newindex = record}) o.x = o.x + 1 return record.x",
+		"for k, v in pairs(list) do list[k] = v + 1 end return list",
+		"table.foreachi(list, function(i, v) list[3] = v + list[3] end) return list",
+		"table.foreach(list, function(i, v) list[3] = v + list[3] end) return list",
+		"return {#list, table.concat(list), cjson.encode(record.inner), cmsgpack.pack(list), unpack(list)}",
+		"return {{map = record.inner}, {set = record.inner}, {verbatim_string = verbatim}, failure}",
+		"return {(('x'):gsub('.', record)), type(record[nil]), select(2, pcall(error, failure))}",
+		"return select(2, pcall(function() list[nil] = 1 end)):match(':2:.*')",
+		"n = n + 1 list[1] = list[1] + n error({err = 'MY ' .. list[1]})",
+		"return letters()",
+	} {
+		f := loadFunction(t, e, state+"redis.register_function('f', function() "+body+" end)")
+		for call := range 3 {
+			want, _, _ := strings.Cut(evaluate(e, "\n"+state+"do "+body+" end"), " script: ")
+			evaluate(e, "return {'x' .. 'y', 9000.5 % 5000}") // overwrites the arena
+			if got, _, _ := strings.Cut(callFunction(e, f), " script: "); got != want {
+				t.Errorf("call %d of %s returned %q, want %q", call, body, got, want)
+			}
+		}
 	}
+}
+
+func TestLibrary_RunsOnceInAMachineThatHasRoomForIt(t *testing.T) {
+	e := New(Options{})
+	padding := strings.Repeat("x", 10_000)
+	for entries, want := range map[int]int{300: 1, 500: 2} {
+		f := loadFunction(t, e, fmt.Sprintf(`local t = {} for i = 1, %d do t[i] = '%s' .. i end
+			redis.log(redis.LOG_WARNING, 'runs')
+			redis.register_function('f', function() return #t end)`, entries, padding))
+		for range 2 {
+			runs := 0
+			for range 2 {
+				w := resp.Writer{Proto: 2}
+				e.Run(&w, &f.Script, Input{Log: func(int, string) { runs++ }})
+				resptest.Check(t, string(w.Buf), entries)
+			}
+			if runs != want {
+				t.Errorf("two calls ran a library with %d entries %d times, want %d", entries, runs, want)
+			}
+			e.LibrariesChanged()
+		}
+	}
+}
+
+func TestLibrary_CannotHideMemoryBehindAFrozenTable(t *testing.T) {
+	e := New(Options{MaxMemory: 2 << 20})
+	f := loadFunction(t, e, `local all = {} for i = 1, 100 do all[i] = {} end
+		redis.register_function('f', function() for i = 1, 100 do all[i][1] = ('x'):rep(100000) end end)`)
+	resptest.Check(t, callFunction(e, f), "-ERR not enough memory...")
 }
 
 func TestFunctions_HaveAttributes(t *testing.T) {

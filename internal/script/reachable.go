@@ -35,13 +35,15 @@ func (vm *machine) reachable(limit int) int {
 	}
 	if vm.registration != nil {
 		w.bytes += vm.registration.bytes
+		w.addCallbacks(vm.registration.callbacks)
+	}
+	if vm.instances.current != nil {
+		w.addChanges(vm.instances.current)
 	}
 	w.add(vm.keys)
 	w.add(vm.args)
 	for len(w.todo) > 0 && w.bytes <= limit {
-		v := w.todo[len(w.todo)-1]
-		w.todo = w.todo[:len(w.todo)-1]
-		w.contents(v)
+		w.contents(w.pop())
 	}
 	return w.bytes
 }
@@ -70,6 +72,12 @@ func (w *walk) add(v lua.LValue) {
 			w.todo = append(w.todo, v)
 		}
 	}
+}
+
+func (w *walk) pop() lua.LValue {
+	v := w.todo[len(w.todo)-1]
+	w.todo = w.todo[:len(w.todo)-1]
+	return v
 }
 
 func (w *walk) first(address uintptr) bool {

@@ -246,6 +246,7 @@ func (w *replyWriter) table(t *lua.LTable) {
 		return
 	}
 	if text, ok := t.RawGetString("verbatim_string").(*lua.LTable); ok {
+		text = w.vm.open(text)
 		format, hasFormat := text.RawGetString("format").(lua.LString)
 		content, hasContent := text.RawGetString("string").(lua.LString)
 		if hasFormat && hasContent && w.fits(content) {
@@ -255,6 +256,7 @@ func (w *replyWriter) table(t *lua.LTable) {
 		}
 	}
 	if entries, ok := t.RawGetString("map").(*lua.LTable); ok {
+		entries = w.vm.open(entries)
 		w.Map(entryCount(entries))
 		for key, value := range pairs(entries) {
 			w.value(key)
@@ -263,6 +265,7 @@ func (w *replyWriter) table(t *lua.LTable) {
 		return
 	}
 	if members, ok := t.RawGetString("set").(*lua.LTable); ok {
+		members = w.vm.open(members)
 		w.Set(entryCount(members))
 		for key := range pairs(members) {
 			w.value(key)

@@ -158,6 +158,7 @@ func (vm *machine) end() {
 			*t = *emptyTable()
 		}
 	}
+	vm.instances.undoChanges()
 	vm.arena.reset()
 	vm.state.SetTop(0)
 }

@@ -35,6 +35,8 @@ type machine struct {
 	pairsStep  *lua.LFunction
 	ipairsStep *lua.LFunction
 	arena      arena
+	instances  instances
+	generation uint64 // of the Engine when it made the machine
 
 	// The current run.
 	chunks       []*chunk // 0 is the script; others were compiled by it
@@ -86,6 +88,7 @@ func newVM(o Options, shared natives) *machine {
 	vm.args = emptyTable()
 	vm.errorHook = func(state *lua.LState) { thread{vm, state}.onError() }
 	L.SetContext(&vm.meter)
+	vm.openInstances(o)
 	vm.openBase()
 	vm.library("string")
 	vm.library("table")
@@ -144,10 +147,13 @@ func refuseChange(L thread) int {
 
 const readOnly = "Attempt to modify a readonly table"
 
-// open returns the content of a read-only table, and any other table as it is.
+// open returns the content of a read-only or frozen table, and any other table as it is.
 func (vm *machine) open(t *lua.LTable) *lua.LTable {
 	if t.Metatable == lua.LNil {
 		return t
+	}
+	if t.Metatable == vm.instances.frozen {
+		return vm.instances.current.contents[t]
 	}
 	if content, ok := vm.sealed[t]; ok {
 		return content
@@ -155,8 +161,10 @@ func (vm *machine) open(t *lua.LTable) *lua.LTable {
 	return t
 }
 
-// writable raises an error for a read-only table, with the text that Redis gives to functions in C.
+// writable must be called before a table is changed. It raises an error for a read-only table, with the text that
+// Redis gives to functions in C.
 func (L thread) writable(t *lua.LTable) {
+	L.thaw(t)
 	if t.Metatable != lua.LNil && L.sealed[t] != nil {
 		L.raiseText(readOnly)
 	}

@@ -88,6 +88,7 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 	f.o.Buffers.Add(compiledBytes(set.all) - f.charged)
 	f.charged = compiledBytes(set.all)
 	f.present = set
+	f.o.Scripts.LibrariesChanged()
 	return set, nil
 }
 
