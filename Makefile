@@ -39,7 +39,7 @@ MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml g
 
 # Packages with goroutines that share memory; the race detector is slow, so it runs where it can find something.
 RACE ?= ./client ./internal/engine ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
-       ./internal/base/buffers ./internal/base/vfs ./internal/node/recorder
+       ./internal/base/buffers ./internal/base/timerslack ./internal/base/vfs ./internal/node/recorder
 
 # Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.
 SIMULATED = ./sim/... ./lab/... ./internal/cluster/raftgroup ./internal/cluster/statemachine

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/timerslack"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
@@ -25,6 +26,9 @@ func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
 			return ok && term.IsTerminal(int(f.Fd()))
 		},
 		Launch: func(c vegadb.Config) (Node, error) {
+			if c.HasPeers() {
+				timerslack.Raise()
+			}
 			node, err := launch(c)
 			if err != nil {
 				return nil, err // a nil *vegadb.Node in the interface would not equal nil

@@ -1,0 +1,37 @@
+package timerslack
+
+import (
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+)
+
+// The runs with the race detector use cgo, and so test the second implementation.
+func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
+	const chosen = 7 * time.Microsecond
+	for before, want := range map[time.Duration]time.Duration{kernelDefault: raised, chosen: chosen} {
+		setInAllThreads(before)
+		var started, ended sync.WaitGroup
+		check := make(chan struct{})
+		startThreads := func(when string) {
+			for range 8 {
+				started.Add(1)
+				ended.Go(func() {
+					runtime.LockOSThread()
+					started.Done()
+					<-check
+					if got := current(); got != want {
+						t.Errorf("a thread that started %s Raise has the slack %v, want %v", when, got, want)
+					}
+				})
+			}
+			started.Wait()
+		}
+		startThreads("before")
+		Raise()
+		startThreads("after")
+		close(check)
+		ended.Wait()
+	}
+}
