@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -177,6 +178,28 @@ func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
 	}, err
 }
 
+//go:embed workers.cjs
+var workersProgram string
+
+// blockedWorkers measures a queue of BullMQ whose workers often wait for jobs.
+func blockedWorkers(ctx context.Context, b *bench, s *side) (round, error) {
+	_, err := output(ctx, programs+"/install.sh", b.libraries)
+	return printedRate(ctx, b.libraries+"/tools/bin/node", "-e", workersProgram,
+		b.libraries, "redis://"+s.addrs[atLeader], fmt.Sprint(b.each.Milliseconds())), err
+}
+
+// printedRate returns a round that runs a command, whose output is a rate.
+func printedRate(ctx context.Context, command ...string) round {
+	return func() ([]sample, error) {
+		out, err := output(ctx, command...)
+		if err != nil {
+			return nil, err
+		}
+		perSecond, err := strconv.ParseFloat(out, 64)
+		return []sample{{rate, perSecond}}, err
+	}
+}
+
 // jobs returns the load of a real library's producers and workers, which test/programs has.
 func jobs(library string, at port) load {
 	return func(ctx context.Context, b *bench, s *side) (round, error) {
@@ -184,14 +207,7 @@ func jobs(library string, at port) load {
 		if err == nil {
 			_, err = output(ctx, "go", "-C", programs, "build", "-o", b.dir+"/jobs")
 		}
-		return func() ([]sample, error) {
-			out, err := output(ctx, b.dir+"/jobs", "--tools", b.libraries, "--addr", s.addrs[at],
-				"--rate", b.each.String(), library)
-			if err != nil {
-				return nil, err
-			}
-			perSecond, err := strconv.ParseFloat(out, 64)
-			return []sample{{rate, perSecond}}, err
-		}, err
+		return printedRate(ctx, b.dir+"/jobs", "--tools", b.libraries, "--addr", s.addrs[at],
+			"--rate", b.each.String(), library), err
 	}
 }

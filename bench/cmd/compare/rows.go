@@ -162,6 +162,9 @@ func clusterRows() []row {
 			{work: "asynq, at the leader", load: jobs("asynq", atLeader)},
 			{work: "bullmq, at the leader", load: jobs("bullmq", atLeader)},
 		}},
+		{name: "blocked-workers", setup: oneGroup, tests: []test{
+			{work: "bullmq with eight workers, at the leader", load: blockedWorkers},
+		}},
 		{name: "failover", setup: manyGroups(), withoutRedis: true, tests: []test{{
 			"node killed, 12 times: the longest time until each partition takes a write", failover,
 			targets{seconds: {absolute: 1.5}}, "",
