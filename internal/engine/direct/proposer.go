@@ -33,7 +33,7 @@ func (s *Proposer) Write(r *request.Request, at *dataset.Route, out *request.Rep
 		w.end(out, err)
 		return false
 	}
-	w.noteAttempt(r)
+	w.waiter = dataset.NoteAttempt(w.queues, r)
 	s.unflushed = true
 	w.partDone()
 	return true

@@ -227,6 +227,9 @@ func (b *batch) halve(refusal error) error {
 // countConflict adds a conflict to each job, and returns the highest count. It returns an error if the jobs
 // must give up.
 func (b *batch) countConflict() (conflicts int, err error) {
+	if b.jobs[0].conflicts == 0 {
+		b.releaseKeys() // a reservation in advance (contention.go) may expire without ending the job
+	}
 	keysExpired := b.keys != nil && b.keys.Expired()
 	if keysExpired || (b.partitions != nil && b.partitions.Expired()) {
 		return 0, reserve.ErrTooLong

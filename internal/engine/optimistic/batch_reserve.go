@@ -16,23 +16,33 @@ import (
 func (b *batch) reserveUsedKeys(p *partition.Partition) error {
 	b.releaseKeys()
 	b.keys = &reserve.Keys{Names: make(map[string]bool, len(b.used)), Partition: p}
-	bytes := 0
 	for i := range b.used {
 		b.keys.Names[b.used[i].key] = true
-		bytes += reservedKeyBytes + len(b.used[i].key)
 	}
 	b.reservations.Add(b.keys)
 	if b.keys.Granted() {
 		return b.awaitEarlierWrites()
 	}
-	first := b.jobs[0]
-	if !first.conn.client.Take(bytes) {
+	if !b.passReservation(b.jobs[0]) {
 		return request.ErrBuffersFull
+	}
+	return errPostponed
+}
+
+// passReservation lets the first job wait in its lane for the batch's reservation. It returns false if the job's
+// client has no memory for that.
+func (b *batch) passReservation(first *job) bool {
+	bytes := 0
+	for key := range b.keys.Names {
+		bytes += reservedKeyBytes + len(key)
+	}
+	if !first.conn.client.Take(bytes) {
+		return false
 	}
 	first.reservation = b.keys
 	first.reservationBytes = bytes
 	b.keys = nil
-	return errPostponed
+	return true
 }
 
 // reservedKeyBytes is the memory of a key in a reservation, without its name.

@@ -17,8 +17,12 @@ type partitionCommitter struct{ partitionSource }
 // execute is batch.execute for the jobs of one partition.
 func (c *partitionCommitter) execute() (ended int) {
 	first := c.taken[0]
-	mayFollowInFlight := first.partition == c.pipeline.partition && !first.runsAlone()
+	contended := c.contendedKeys()
+	mayFollowInFlight := first.partition == c.pipeline.partition && !first.runsAlone() && len(contended) == 0
 	if !mayFollowInFlight && !c.pipeline.drain() {
+		return 0
+	}
+	if len(contended) > 0 && !c.reserveContendedKeys(contended) {
 		return 0
 	}
 	return c.runAttempts(&c.partitionSource, c)

@@ -24,7 +24,7 @@
 //	*_partition.go     those of one partition of a cluster
 //	*_local.go         the steps that these two share; batch_commit.go builds the entries
 //
-//	batch_reserve.go   reservations after conflicts
+//	batch_reserve.go   reservations after conflicts; contention.go makes them in advance
 //	batch_slow.go      slow jobs; slow_semaphore.go limits their number
 //	retries.go         a request that its client repeats; keyless.go if it has no declared keys
 //	script*.go         EVAL and FCALL, and ending a script
@@ -36,6 +36,7 @@
 //
 //	in_place.go        a shortcut on a single node, with source_in_place.go
 //	pipeline.go        a shortcut in a cluster: batches that run while earlier ones are being committed
+//	guests.go          another one: the pops of blocked workers run in the lane of their queue's scripts
 //
 // # Invariants
 //

@@ -106,6 +106,7 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 	if l := p.Locks(); l == nil || !l.HasKey(key) {
 		return nil
 	}
+	s.noteLocked(p, key)
 	pending := p.Pending()
 	left := slowAfter - time.Since(pending.Since)
 	// A key that the transaction only reads can be copied. But its lock delays the job's commit, and with it the

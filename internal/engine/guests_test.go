@@ -1,0 +1,99 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+func TestLane_RunsAScriptOnceBesideBlockedWorkers(t *testing.T) {
+	const (
+		push = "r('RPUSH', '{a}q', 1, 2)"
+		rank = "r('ZADD', '{a}q', 1, 'x', 2, 'y')"
+		add  = "r('XADD', '{a}q', 1, 'f', 'v') r('XGROUP', 'CREATE', '{a}q', 'g', 0)"
+	)
+	for _, c := range []struct{ fill, pop, acknowledge string }{
+		{push, "BLPOP {a}empty {a}q 0", ""},
+		{push, "BLMPOP 0 1 {a}q LEFT", ""},
+		{push, "BLMOVE {a}q {a}active LEFT LEFT 0", "LSET {a}active 0 done"},
+		{rank, "BZPOPMIN {a}q 0", ""},
+		{add, "XREADGROUP GROUP g c BLOCK 0 STREAMS {a}q >", "XACK {a}q g 1"},
+	} {
+		t.Run(c.pop, func(t *testing.T) {
+			l := newPipedLane(t)
+			l.eval(c.fill + " return 0")
+			l.finish(0)
+			l.other(1, strings.Fields(c.pop)...)
+			if c.acknowledge != "" {
+				worker := l.Harness.ConnectNative()
+				worker.TryRequest(worker.Numbered(1, strings.Fields(c.acknowledge)...))
+				l.appended(2)
+			}
+			before := l.logged.Load()
+			l.evalAndAwaitRun("r('EXISTS', '{a}q', '{a}active') return r('INCR', '{a}n')")
+			l.finish(1)
+			if runs := l.logged.Load() - before; runs != 1 {
+				t.Errorf("the script ran %d times, want once", runs)
+			}
+		})
+	}
+}
+
+func TestBLPop_DoesNotOvertakeAPopInTheLane(t *testing.T) {
+	l := newPipedLane(t)
+	l.eval("return r('RPUSH', '{a}q', 1, 2)")
+	l.finish(2)
+	l.Send("BLPOP", "{a}q", 0)
+	l.appended(1)
+	l.other(2, "PERSIST", "{a}q") // later pops are direct writes
+	late := l.Harness.ConnectNative()
+	if got := late.One(late.TryRequest(late.Numbered(1, "BLPOP", "{a}q", "0"))); got.Status != wire.Busy {
+		t.Errorf("the second BLPOP has the status %v, want BUSY", got.Status)
+	}
+	l.finish([]any{"{a}q", "1"})
+}
+
+func TestBLPop_BesideScriptsInACluster(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		h := newCluster(t)[0]
+		key, _ := ledKey(t, h)
+		plain := h.Connect()
+		push := func(elements ...any) {
+			args := append([]any{"return redis.call('RPUSH', KEYS[1], unpack(ARGV))", 1, key}, elements...)
+			plain.Want(resptest.AnyInt, "EVAL", args...)
+		}
+		bubble.Step(t, "a retry may take the other strategy", func(t *testing.T) {
+			c := newNativeClient(h)
+			push("a", "b")
+			resptest.Check(t, c.do(1, "BLPOP", key, "0"), []any{key, "a"})
+			plain.Want(0, "PERSIST", key) // later pops are direct writes
+			resptest.Check(t, c.do(1, "BLPOP", key, "0"), []any{key, "a"})
+			resptest.Check(t, c.do(2, "BLPOP", key, "0"), []any{key, "b"})
+			push("c")
+			resptest.Check(t, c.do(2, "BLPOP", key, "0"), []any{key, "b"})
+			plain.Want([]any{"c"}, "LPOP", key, 9)
+		})
+		bubble.Step(t, "clients are served in the order of their arrival", func(t *testing.T) {
+			workers := []*resptest.Client{h.Dial(), h.Dial(), h.Dial()}
+			for i, w := range workers {
+				w.Send("BLPOP", key, 0)
+				h.AwaitBlocked(int64(i + 1))
+			}
+			elements := []any{"a", "b", "c"}
+			push(elements...)
+			for i, w := range workers {
+				w.WantNext([]any{key, elements[i]})
+			}
+		})
+		bubble.Step(t, "a large element is popped directly", func(t *testing.T) {
+			large := strings.Repeat("x", 1<<20)
+			push(large, "rest")
+			h.Dial().Want([]any{key, large}, "BLPOP", key, 0)
+			plain.Want(1, "LLEN", key)
+		})
+	})
+}
