@@ -1,11 +1,16 @@
 package engine_test
 
 import (
+	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
@@ -63,8 +68,8 @@ func TestBLPop_BesideScriptsInACluster(t *testing.T) {
 		key, _ := ledKey(t, h)
 		plain := h.Connect()
 		push := func(elements ...any) {
-			args := append([]any{"return redis.call('RPUSH', KEYS[1], unpack(ARGV))", 1, key}, elements...)
-			plain.Want(resptest.AnyInt, "EVAL", args...)
+			args := append([]any{"EVAL", "return redis.call('RPUSH', KEYS[1], unpack(ARGV))", 1, key}, elements...)
+			plain.Want(resptest.AnyInt, args...)
 		}
 		bubble.Step(t, "a retry may take the other strategy", func(t *testing.T) {
 			c := newNativeClient(h)
@@ -89,11 +94,51 @@ func TestBLPop_BesideScriptsInACluster(t *testing.T) {
 				w.WantNext([]any{key, elements[i]})
 			}
 		})
-		bubble.Step(t, "a large element is popped directly", func(t *testing.T) {
-			large := strings.Repeat("x", 1<<20)
-			push(large, "rest")
-			h.Dial().Want([]any{key, large}, "BLPOP", key, 0)
+		bubble.Step(t, "large elements are popped directly", func(t *testing.T) {
+			large := strings.Repeat("x", 512<<10)
+			plain.Want(1, "RPUSH", key, large)
+			plain.Want(2, "RPUSH", key, large)
+			push("rest")
+			c := newNativeClient(h)
+			c.session[8] = 1 // another session than above
+			pop := []string{"BLMPOP", "0", "1", key, "LEFT", "COUNT", "2"}
+			if got := c.do(1, pop...); !strings.HasPrefix(got, "BUSY") {
+				t.Fatalf("the first attempt returned %.80q, want BUSY", got)
+			}
+			resptest.Check(t, c.do(1, pop...), []any{key, []any{large, large}})
 			plain.Want(1, "LLEN", key)
 		})
+	})
+}
+
+func TestLane_RarelyRepeatsScriptsBesidePopsAcrossPartitions(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		logged := new(lineCounter)
+		nodes := harness.Cluster(t, harness.Options{
+			Policy: wal.EverySec,
+			Server: func(o *server.Options) { o.Logger = slog.New(slog.NewTextHandler(logged, nil)) },
+		}, nil)
+		producer := leaderOf(nodes, 1).Connect()
+		worker := leaderOf(nodes, 0).ConnectNative()
+		queue := nodes[0].KeyIn(1)
+		const calls = 60
+		const push = "redis.log(redis.LOG_WARNING, 'runs') return redis.call('RPUSH', KEYS[1], 1)"
+		producer.Want(2*calls, "RPUSH "+queue+strings.Repeat(" 1", 2*calls))
+		var working sync.WaitGroup
+		working.Go(func() {
+			for range 2 * calls {
+				worker.RoundTrip(harness.Command(0, 2, "BRPOPLPUSH", queue, nodes[0].KeyIn(2), "0"))
+			}
+		})
+		before := logged.Load()
+		for range calls {
+			producer.Want(resptest.AnyInt, "EVAL", push, 1, queue)
+		}
+		working.Wait()
+		producer.Want(calls, "LLEN", queue)
+		if runs := logged.Load() - before; runs > calls+calls/4 {
+			t.Errorf("%d calls ran the script %d times, want at most a quarter more", calls, runs)
+		}
 	})
 }

@@ -217,6 +217,7 @@ func (e *Engine) take() *machine {
 		}
 	}
 	vm := newVM(e.options, e.natives)
+	vm.instances.room = max(idleBytes, e.options.CacheBytes()/4/len(e.idle))
 	vm.generation = e.generation.Load()
 	return vm
 }

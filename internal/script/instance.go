@@ -30,10 +30,9 @@ type instances struct {
 	frozen  lua.LValue // the metatable of all frozen tables
 }
 
-func (vm *machine) openInstances(o Options) {
+func (vm *machine) openInstances() {
 	vm.instances = instances{
 		byCode: map[*chunk]*instance{},
-		room:   max(idleBytes, o.CacheBytes()/4/o.IdleVMs),
 		frozen: vm.module(nativesOf(map[string]function{"__index": baseRawGet, "__newindex": assignFrozen})),
 	}
 }

@@ -88,7 +88,7 @@ func newVM(o Options, shared natives) *machine {
 	vm.args = emptyTable()
 	vm.errorHook = func(state *lua.LState) { thread{vm, state}.onError() }
 	L.SetContext(&vm.meter)
-	vm.openInstances(o)
+	vm.openInstances()
 	vm.openBase()
 	vm.library("string")
 	vm.library("table")
