@@ -108,6 +108,9 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.replyLimits {
 		cl.req.Flags &^= wire.FlagReplyLimit
 	}
+	if !cn.handovers {
+		cl.req.Flags &^= wire.FlagHandover
+	}
 	if !cn.publishers {
 		cl.req.Flags &^= wire.FlagPublisher
 	} else if cl.req.Op == wire.OpPublish {

@@ -254,17 +254,19 @@ func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	c.WantClosed()
 }
 
-func TestLimits_DisconnectCancelsTheRequestsOfThePeer(t *testing.T) {
+func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
-	c.SendAll("SET k v", "GET k")
+	c.SendAll("SET k v", "PING", "SET k w", "PING", "SET k last")
 	b.wait(t)
 	c.Conn.(orderedConn).Conn.(*net.TCPConn).SetLinger(0)
 	c.Close()
+	close(b.release)
 	r.eventually("nothing is under way", func() bool { return r.Server().Stats().InFlight == 0 && r.connections() == 0 })
+	r.dial().Want("last", "GET k")
 }
 
 func TestClose_AnswersRequestsInFlightAndAcceptsNoMore(t *testing.T) {

@@ -78,6 +78,7 @@ func traitsOf(s *command.Spec) map[string]bool {
 		"while-subscribed": s.Has(command.WhileSubscribed),
 		"subscribes":       s.Has(command.Subscribes),
 		"publishes":        s.Has(command.Publishes),
+		"pushes":           s.Pushes != command.NoPush,
 		"all-keys":         s.Has(command.AboutAllKeys),
 		"ends-transaction": s.Has(command.EndsTransaction),
 		"never-paused":     s.Has(command.NeverPaused),

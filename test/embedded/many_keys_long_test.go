@@ -122,8 +122,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 				slow.Want("+OK", "MSET", withValues(some, "", strings.Repeat("v", 50)))
 			}
 			for _, spec := range commandsWithManyKeys(t) {
-				// The first attempt of XREADGROUP is a write, and in a cluster, so is the last attempt of a pop.
-				onlyWaits := spec.Wait != nil && spec.Name != "xreadgroup" && setup.name == "standalone"
+				// The first attempt of XREADGROUP is a write.
+				onlyWaits := spec.Wait != nil && spec.Name != "xreadgroup"
 				isWrite := spec.Kind == command.KindWrite && !onlyWaits
 				for i, form := range manyKeyForms(spec, keys) {
 					t.Run(fmt.Sprint(spec.Name, i),

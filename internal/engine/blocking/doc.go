@@ -14,6 +14,8 @@
 // A client of this node waits with Waiters.Wait (command.go). A proxy or the Go client sends a native request that
 // is answered as soon as the command would find an element. That request is an await (await.go).
 //
+// While a woken client fetches its element, the writer's next command must not remove it (handover.go).
+//
 // # Invariants
 //
 //   - A command joins the queues while it holds the stripes of its keys, so it misses no change.

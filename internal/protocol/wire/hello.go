@@ -43,6 +43,8 @@ const (
 	FeaturePublisher Features = 1 << 3
 	// FeatureReplyLimit: the server knows FlagReplyLimit.
 	FeatureReplyLimit Features = 1 << 4
+	// FeatureHandover: the server knows FlagHandover.
+	FeatureHandover Features = 1 << 5
 )
 
 // ClientHello is the first message of a client.

@@ -18,8 +18,9 @@ const (
 	FlagTimeLimit   Flags = 1 << 8  // no field: the deadline counts from the start of each script
 	FlagPublisher   Flags = 1 << 9  // u64 id, u64 request, u64 generation
 	FlagReplyLimit  Flags = 1 << 10 // u32 bytes
+	FlagHandover    Flags = 1 << 11 // u16 ms
 
-	knownFlags = FlagReplyLimit<<1 - 1
+	knownFlags = FlagHandover<<1 - 1
 )
 
 // SessionID identifies a native client across connections. It consists of the creation time (a big-endian
@@ -55,6 +56,7 @@ type Request struct {
 	AfterPartition uint16      // FlagAfter: the partition of the first key of that write
 	Publisher      Publisher   // FlagPublisher
 	ReplyLimit     uint32      // FlagReplyLimit: a read may fail instead of returning more bytes than this
+	WaitedMs       uint16      // FlagHandover: how long the request has already waited for blocked clients
 
 	Body []byte
 }
@@ -106,6 +108,9 @@ func (r *Request) appendOptional(dst []byte) []byte {
 	if r.Flags&FlagReplyLimit != 0 {
 		dst = le.AppendUint32(dst, r.ReplyLimit)
 	}
+	if r.Flags&FlagHandover != 0 {
+		dst = le.AppendUint16(dst, r.WaitedMs)
+	}
 	return dst
 }
 
@@ -147,7 +152,7 @@ func (r *Request) Decode(frame []byte) error {
 }
 
 // optionalSizes has the size of each flag's fields, in the order of the flag bits. Read only.
-var optionalSizes = [16]uint8{4, 9, 2, 8, 32, 0, 0, 10, 0, 24, 4}
+var optionalSizes = [16]uint8{4, 9, 2, 8, 32, 0, 0, 10, 0, 24, 4, 2}
 
 // optionalSize returns the size of the optional fields of f.
 func (f Flags) optionalSize() (n int) {
@@ -206,6 +211,10 @@ func (r *Request) decodeOptional(b []byte) ([]byte, error) {
 	if r.Flags&FlagReplyLimit != 0 {
 		r.ReplyLimit = le.Uint32(b)
 		b = b[4:]
+	}
+	if r.Flags&FlagHandover != 0 {
+		r.WaitedMs = le.Uint16(b)
+		b = b[2:]
 	}
 	return b, nil
 }

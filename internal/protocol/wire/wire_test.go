@@ -295,6 +295,9 @@ func TestHeaders_RoundTrip(t *testing.T) {
 		if r.Flags&FlagPublisher != 0 {
 			r.Publisher = rapid.Make[Publisher]().Draw(t, "publisher")
 		}
+		if r.Flags&FlagHandover != 0 {
+			r.WaitedMs = rapid.Uint16().Draw(t, "waited")
+		}
 		if r.Flags&FlagReplyLimit != 0 {
 			r.ReplyLimit = rapid.Uint32().Draw(t, "reply limit")
 		}

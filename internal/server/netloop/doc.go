@@ -48,6 +48,9 @@
 // TCP reset would destroy replies that the client has not read yet (lingerTime). Driver.Stop ends
 // all connections in this way. It does not wait for clients that read nothing for StopTimeout.
 //
+// When the client closes or resets the connection, the session still gets all input that has arrived, and its
+// replies are discarded. Only Socket.Close drops that input.
+//
 // # Locks
 //
 // An event loop holds no lock while it runs a session. Streams holds streamConn.mu. Socket.Deliver may be called

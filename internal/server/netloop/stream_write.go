@@ -2,6 +2,7 @@ package netloop
 
 import (
 	"errors"
+	"os"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
@@ -86,7 +87,7 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	return out, l.broken || (finished && l.unsent.len() == 0)
 }
 
-// send sends out to the client. It returns false if the connection is broken.
+// send sends out to the client. It returns false if the connection must end.
 func (l *streamConn) send(out []byte) bool {
 	c := l.driver.opts.Settings.Current()
 	for len(out) > 0 {
@@ -94,8 +95,12 @@ func (l *streamConn) send(out []byte) bool {
 			l.raw.SetWriteDeadline(time.Now().Add(c.WriteTimeout))
 		}
 		n, err := l.conn.Write(out[:min(len(out), streamWriteBytes)])
-		if err != nil {
+		if closedHere(err) || errors.Is(err, os.ErrDeadlineExceeded) {
 			return false
+		}
+		if err != nil { // the client is gone, but the input that has arrived is still executed
+			l.ses.HangUp()
+			break
 		}
 		l.written.Add(int64(n))
 		out = out[n:]

@@ -31,6 +31,7 @@ const (
 	unsent   phase = iota
 	sent           // one attempt is in progress, at this node or at another
 	answered       // that attempt has ended, and its result is not accepted yet
+	pausing        // a timer starts the next attempt: see handover.go
 	retrying       // a worker owns the request
 	finished
 )
@@ -94,6 +95,7 @@ func (p *partitionRequest) attempt() {
 	p.streamed = f.prev != nil
 	p.needsCoordinator = false
 	p.mayHaveExecutedBefore = p.mayHaveExecuted
+	p.setHandoverFlag()
 	p.dropReply()
 	if len(f.parts) == 1 {
 		p.reply.Body = f.clientReply.W.Buf[:0]
@@ -126,6 +128,10 @@ func (p *partitionRequest) handleReturn() {
 	f := p.parent
 	if p.phase == retrying {
 		p.accept()
+		return
+	}
+	if p.phase == pausing {
+		p.begin()
 		return
 	}
 	if p.local.running && !p.resumeLocally() {
@@ -200,6 +206,8 @@ func (p *partitionRequest) acceptOrRetry() {
 		p.finish()
 	case p.needsCoordinator, p.streamed && time.Now().Before(p.parent.deadline):
 		p.begin()
+	case p.refusedWith(request.ErrHandover), p.refusedWith(request.ErrPushPending):
+		p.pauseForHandover()
 	case p.lacksTimeToRetry():
 		p.accept()
 	default:
@@ -289,7 +297,7 @@ func (p *partitionRequest) retry() {
 	}
 	p.phase = retrying
 	if f.isRESP { // the header of a native client stays as it is
-		p.req.Flags &^= wire.FlagSession | wire.FlagAfter
+		p.req.Flags &^= wire.FlagSession | wire.FlagAfter | wire.FlagHandover
 		p.chooseNode(false)
 	}
 	if p.mayHaveExecuted {
@@ -309,6 +317,7 @@ func (p *partitionRequest) Run() {
 			f.conn.rememberSource(cmd)
 		}
 	}
+	f.conn.awaitHandover(f.probeKeys)
 	p.send()
 	p.chargeReply()
 	f.conn.post(p)

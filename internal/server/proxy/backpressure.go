@@ -17,7 +17,7 @@ import (
 //     node refuses the read instead of returning more.
 //  3. A refused read waits for its turn: until the earlier replies are in the output, and the client has room
 //     for more. Then it is sent without a limit. A refused bundle is first split into its commands.
-//  4. While recent replies are larger than its share, any request waits for its turn before it is sent. This also
+//  4. While recent replies are larger than its share, any request except a short write waits for its turn. This also
 //     slows down writes and scripts, which cannot be refused afterwards. The partition limits the replies to those
 //     that are already in flight (docs/decisions/0048).
 //
@@ -94,7 +94,7 @@ func (f *forwardedRequest) repeatIfTooLarge() bool {
 // been executed must not wait, because the partition keeps its reply for only a few seconds.
 func (p *partitionRequest) needsTurn() bool {
 	f := p.parent
-	outgrown := f.share > 0 && f.conn.window.Largest > f.share
+	outgrown := f.share > 0 && !f.onlyShortWrites && f.conn.window.Largest > f.share
 	return outgrown && !f.hasTurn && !p.mayHaveExecuted && !f.conn.closed()
 }
 

@@ -84,7 +84,7 @@ type source struct {
 	args   [][]byte // the command with only these keys
 	key    []byte   // one of them
 	// reservesElement is set if the leader reserves an element for this client when it answers the poll. The
-	// leader must then be told when the attempt is over, so that it can offer the element to another client.
+	// leader must then be told when the attempt is over, so that another client may take or remove the element.
 	reservesElement bool
 	attempted       chan struct{} // closed after the attempt; it is replaced before each Run
 	state           atomic.Uint32
@@ -185,7 +185,9 @@ func (w *waiter) findSources(slots *ring.Table) {
 	r := request.Request{Commands: []request.Command{w.cmd}}
 	_, spans := r.Locate(slots)
 	if !spans {
-		w.sources = []*source{{waiter: w, ctx: ctx, args: args, key: keys.At(0)}}
+		// The leader notices the attempt of a write by itself, but not that of XREAD.
+		isRead := spec.Kind == command.KindRead
+		w.sources = []*source{{waiter: w, ctx: ctx, args: args, key: keys.At(0), reservesElement: isRead}}
 		return
 	}
 	var groups [][]int
@@ -200,7 +202,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 	for _, group := range groups {
 		s := &source{waiter: w, ctx: ctx, args: spec.Wait.Narrow(keys, group), key: keys.At(group[0])}
-		s.reservesElement = spec.Kind == command.KindWrite
+		s.reservesElement = true
 		w.sources = append(w.sources, s)
 	}
 	if spec.Wait.UsesOneKey() {

@@ -106,7 +106,7 @@ func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
 	tooLargeForEntry := count > maxBundled || reads > request.MaxReadsInEntry ||
 		reads*c.window.Largest > maxBundledBytes
 	switch {
-	case size > maxBundledBytes:
+	case size > maxBundledBytes, !c.order.writes.mayJoin(f, cmd.Spec):
 		return false
 	case !writes && count*c.window.Largest > maxBundledReplies:
 		return false
@@ -131,6 +131,12 @@ func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
 	f.bytes += len(req.Body) - size
 	c.pendingBytes += len(req.Body) - size
 	f.members = append(f.members, c.client.Defer())
+	if len(c.atRisk) > 0 {
+		f.marked = append(f.marked, len(f.members))
+	}
+	if to.scope >= 0 {
+		c.order.writes.add(f, cmd.Spec, cmd.Spec.Kind == command.KindWrite)
+	}
 	return true
 }
 
@@ -217,6 +223,15 @@ func (f *forwardedRequest) unbundle() {
 		piece.isRESP = true
 		piece.skipped = f.skipped
 		piece.complete = completeWithReply
+		piece.wave = f.wave
+		piece.writes = f.writes
+		piece.onlyShortWrites = commands[i].Spec.Kind == command.KindWrite
+		if i == len(commands)-1 {
+			c.order.writes.replace(f, piece)
+		}
+		if slices.Contains(f.marked, i) {
+			piece.marked = []int{0}
+		}
 		piece.countBytes()
 		c.order.insertAfter(f, piece)
 	}

@@ -15,14 +15,16 @@ import (
 // forwardCommands sends the request of a RESP client to the partitions of its keys. The request joins an open bundle
 // if it can. Otherwise it becomes a forwardedRequest at the end of its scope's queue.
 func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) {
-	followsFailure := c.order.failed.includes(to.scope)
+	failed := &c.order.failed
+	followsFailure := failed.includes(to.scope) || (to.scope >= 0 && failed.writes.hasOther(r.FirstSpec().Pushes))
 	short := !followsFailure && mayBundle(r, to)
-	if short && r.FirstSpec().Kind == command.KindWrite {
-		// The reply is short, so the write does not count against the window. Otherwise a client that sends
-		// many writes and disconnects immediately would lose the writes that still wait for the window.
+	isShortWrite := short && r.FirstSpec().Kind == command.KindWrite
+	if isShortWrite {
+		// The reply is short, so the write does not count against the window.
 		c.window.Widen()
 	}
-	bundles := short && !to.joinedScripts
+	needsProbe := to.crossPartition && len(c.atRisk) > 0 // see protectKeys
+	bundles := short && !to.joinedScripts && !needsProbe
 	if bundles && c.addToBundle(r, to) {
 		return
 	}
@@ -56,7 +58,11 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	f.isRESP = true
 	f.skipped = followsFailure && f.parts[0].req.Writes()
 	f.streamable = f.streamable || to.joinedScripts
+	f.protectKeys(c.atRisk)
 	c.order.add(f)
+	if to.scope >= 0 {
+		c.order.writes.add(f, r.FirstSpec(), isShortWrite)
+	}
 	if to.scope == allPartitions {
 		followsJobs := c.order.hasJobs && f.prev != nil
 		c.order.hasJobs = followsJobs || slices.ContainsFunc(r.Commands, needsJob)

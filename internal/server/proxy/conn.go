@@ -72,6 +72,8 @@ type ConnBackend struct {
 	order    order
 	reads    readRun
 	maxDepth int // the most requests of a stream that may be in flight: see firstMaxDepth
+	pushes   request.RecentPushes
+	atRisk   [][]byte // pushes.AtRisk of the current request
 	// streamsScripts is set if the last script or transaction was part of a stream.
 	streamsScripts bool
 	// sessionIndexes has, for each partition, the highest log index that a reply has shown. At the consistency
@@ -147,8 +149,11 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	case view == nil:
 		err = c.cluster.notConnected()
 	case c.cluster.Acquire():
+		c.atRisk = c.pushes.AtRisk(r)
 		pending, err = c.startForwarding(r, view.Slots, out)
-		if !pending {
+		if pending {
+			c.pushes.Record(r, c.atRisk)
+		} else {
 			c.cluster.Release(1)
 		}
 	case r.Ordered():
@@ -280,6 +285,8 @@ func (c *ConnBackend) Trim() {
 	c.ended = nil
 	c.unsent = nil
 	c.order.last = nil
+	c.pushes = request.RecentPushes{}
+	c.atRisk = nil
 	c.local = nil
 }
 

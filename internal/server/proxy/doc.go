@@ -31,6 +31,9 @@
 // predecessor. After a failure, the later requests get no further attempt (failures.go). Native requests
 // have no order.
 //
+// A push also waits for earlier writes to other partitions (dependencies.go), and a write that would remove the
+// pushed element waits for the client that is blocked on it (handover.go).
+//
 // Consecutive reads and short writes of a partition are sent as one request, which is called a bundle
 // (bundle.go). Streams and bundles are only optimizations: without them, each command of a pipeline would cost
 // a round trip.
@@ -69,5 +72,5 @@
 //     FT.* command carries them to the node. Package auth explains how the users stay current.
 //   - A View never changes.
 //
-// See docs/decisions/0057, 0064, 0090 and 0093 for the alternatives.
+// See docs/decisions/0057, 0064, 0090, 0093 and 0129 for the alternatives.
 package proxy

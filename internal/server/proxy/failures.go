@@ -1,6 +1,8 @@
 package proxy
 
-import "github.com/prakashpandey/vegadb/internal/protocol/wire"
+import (
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
 
 // Within a partition, a failure must not leave a gap in a pipeline. Example: a client sends RPUSH q 1 ... RPUSH
 // q 9, and the cluster does not answer the fourth. Then the last five get no further attempt. They would leave
@@ -15,6 +17,7 @@ var errSkipped = wire.NewError(wire.Unavailable,
 // sent before the client could know of the failure.
 type failedScopes struct {
 	scopes map[scope]bool
+	writes kindSet // the kinds of the failed writes
 	// pipeline is the value of ClientState.Pipelines at the failure. When that value changes, the client has
 	// begun a new pipeline, and the scopes are forgotten.
 	pipeline uint64
@@ -32,10 +35,21 @@ func (k *failedScopes) includes(s scope) bool {
 	return len(k.scopes) > 0 && (s < 0 || k.scopes[s] || k.scopes[allPartitions])
 }
 
-// forgetOldFailures forgets the failed scopes when the client's pipeline has ended.
-func (c *ConnBackend) forgetOldFailures() {
+// CheckEarlierWrites returns an error if a write of the current pipeline has failed, or has an unknown outcome. A
+// PUBLISH must not announce such a write.
+func (c *ConnBackend) CheckEarlierWrites() error {
+	c.forgetOldPipeline()
+	if c.order.failed.includes(allPartitions) {
+		return RESPError(errSkipped)
+	}
+	return nil
+}
+
+// forgetOldPipeline resets the failed scopes and order.serial when the client's pipeline has ended.
+func (c *ConnBackend) forgetOldPipeline() {
 	if now := c.client.State().Pipelines.Load(); c.order.failed.pipeline != now {
 		c.order.failed = failedScopes{pipeline: now}
+		c.order.serial = 0
 	}
 }
 
@@ -66,9 +80,13 @@ func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
 	if f.next != nil {
 		f.next.skipped = true
 	}
+	for _, later := range f.dependents {
+		later.skipped = true
+	}
 	if !f.parts[0].req.Writes() || c.client.State().Unread.Load() == 0 {
 		return
 	}
-	c.forgetOldFailures()
+	c.forgetOldPipeline()
 	c.order.failed.add(f.scope)
+	c.order.failed.writes |= f.writes
 }

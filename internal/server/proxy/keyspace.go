@@ -61,6 +61,7 @@ type background struct {
 	conn    *ConnBackend
 	later   *request.Reply
 	forRESP bool
+	atRisk  [][]byte      // see awaitHandover
 	timeout time.Duration // 0: none
 	work    func(ctx context.Context, w *resp.Writer) error
 }
@@ -71,11 +72,13 @@ func (c *ConnBackend) inBackground(
 	r *request.Request, timeout time.Duration, work func(context.Context, *resp.Writer) error,
 ) {
 	b := &background{conn: c, later: c.client.Defer(), forRESP: r.Ordered(), timeout: timeout, work: work}
+	b.atRisk = c.atRisk
 	b.later.Step = b
 	c.cluster.Start(b)
 }
 
 func (b *background) Run() {
+	b.conn.awaitHandover(b.atRisk)
 	ctx := b.conn.ctx
 	if b.timeout > 0 {
 		var cancel context.CancelFunc

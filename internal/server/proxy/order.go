@@ -15,7 +15,8 @@ import (
 //	SET a 1; GET c; SET b 1     partition 1: SET a, SET b     partition 2: GET c
 //
 // A request is sent when its predecessor has its reply, or earlier if the partition can keep their order
-// (stream.go). Only the queues of different partitions are in progress together.
+// (stream.go). Only the queues of different partitions are in progress together, and a push also waits for
+// some of those (dependencies.go).
 //
 // A script may use any partition. So a command would have to wait for the replies of the scripts before it, and
 // the next script for the reply of the command. To avoid these round trips, a few commands join the queue of
@@ -81,6 +82,9 @@ type order struct {
 	// different number means that a split has happened.
 	partitions int
 	failed     failedScopes
+	writes     pendingWrites
+	// serial is the number of further writes of this pipeline that go to the coordinator: see maxWaves.
+	serial int
 
 	// joined counts the consecutive requests that joinScriptStream has added to the queue of allPartitions.
 	joined int
@@ -92,10 +96,38 @@ type order struct {
 // connection out of their bundles.
 const maxJoined = 16
 
+// In RPUSH a 1; EXPIRE a 9; RPUSH b 1; EXPIRE b 9, each pair waits for the previous one, which costs a round trip.
+// After maxWaves of these, the next serialCommands of the pipeline count as writes across partitions. The
+// coordinator commits whole bundles of those.
+const (
+	maxWaves       = 8
+	serialCommands = 4096
+)
+
+// continuesSerially reports whether a request joins the queue of allPartitions because of maxWaves.
+func (c *ConnBackend) continuesSerially(r *request.Request, to *route) bool {
+	o := &c.order
+	c.forgetOldPipeline()
+	if to.scope < 0 || r.FirstSpec().Kind != command.KindWrite || r.FirstSpec().Wait != nil || r.Tracker != nil {
+		return false
+	}
+	if o.writes.newestWave-o.writes.finishedWave > maxWaves {
+		o.serial = serialCommands
+	}
+	o.serial = max(o.serial-1, 0)
+	return o.serial > 0 && !differsInJob(r.Commands[0])
+}
+
 // joinScriptStream changes the scope of a command to allPartitions, if a stream of scripts or transactions is
 // in progress. The command then need not wait for the end of that stream.
 func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
 	o := &c.order
+	if c.continuesSerially(r, to) {
+		o.joined = 0
+		to.scope = allPartitions
+		to.crossPartition = true
+		return
+	}
 	last := o.last[allPartitions]
 	if last == nil || !last.mayStream() || to.scope == exclusive || r.Tracker != nil {
 		o.joined = 0
@@ -134,7 +166,6 @@ func (c *ConnBackend) mayEnter(s scope, slots *ring.Table) bool {
 	if c.pending > 0 && (split || !sameKind) {
 		return false
 	}
-	c.forgetOldFailures()
 	if split && o.failed.includes(allPartitions) {
 		o.failed.add(allPartitions)
 	}

@@ -68,6 +68,9 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	if !f.continuesStream() || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
+	if f.awaited > 0 || !prev.firstRefusal.IsZero() { // see dependencies.go and handover.go
+		return false
+	}
 	before := &prev.parts[0]
 	needsAttempt := p.phase == unsent || (p.phase == answered && !p.hasFinalResult())
 	// The request names the predecessor by its idempotency key, and follows each of its attempts at most once.

@@ -32,6 +32,8 @@ type blocked struct {
 	// the keys. So it is repeated, and the timeout must not claim meanwhile that they are empty.
 	attempted [][]byte
 	repeat    bool
+	// untried has the remaining parts of an attempt with very many keys.
+	untried [][][]byte
 	// Only an attempt proves that the keys were empty: a waiter may see a pop that is not durable, or leave an
 	// element to an earlier waiter that never takes it. So the timeout makes a last attempt if none found nothing.
 	foundNothing  bool
@@ -160,7 +162,7 @@ func (b *blocked) handleEvents() {
 		b.end(false)
 	case events&eventLate != 0:
 		b.timeOut()
-	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
+	case !b.repeat && !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
 		b.try()
 	}
@@ -187,6 +189,10 @@ func (b *blocked) admit(args [][]byte) bool {
 // try makes attempts while the waiter finds something. Then the command waits.
 func (b *blocked) try() {
 	for !b.over && !b.attempting {
+		if b.s.conn.State.HungUp.Load() { // nobody would receive the element
+			b.signal(eventHungUp)
+			return
+		}
 		args, refusal := b.next()
 		switch {
 		case refusal != nil:
@@ -207,7 +213,25 @@ func (b *blocked) next() (args [][]byte, refusal []byte) {
 		b.attempted, refusal = b.waiter.Next(b.s.conn.Now)
 	}
 	b.repeat = false
+	if len(b.attempted) > keysPerAttempt && b.spec.Wait.UsesOneKey() {
+		b.divideAttempt()
+	}
 	return b.attempted, refusal
+}
+
+// keysPerAttempt limits the keys in one request. An attempt is a write, which delays its partition even if it finds
+// nothing. A lower limit would cost more commits.
+const keysPerAttempt = 2048
+
+// divideAttempt moves the keys beyond keysPerAttempt to further requests.
+func (b *blocked) divideAttempt() {
+	keys := b.spec.KeysOf(b.attempted)
+	for first := keysPerAttempt; first < keys.Len(); first += keysPerAttempt {
+		b.untried = append(b.untried, b.spec.Wait.Group(keys, first, keysPerAttempt))
+	}
+	if keys.Len() > keysPerAttempt {
+		b.attempted = b.spec.Wait.Group(keys, 0, keysPerAttempt)
+	}
 }
 
 // attempt executes the admitted request. It returns true if it has found nothing and may be repeated now.
@@ -252,6 +276,11 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventWoken) })
 	case reply.Err != nil:
 		b.fail(reply.Err)
+	case isNull && len(b.untried) > 0:
+		b.attempted = b.untried[0]
+		b.untried = b.untried[1:]
+		b.repeat = true
+		return true
 	case b.isLastAttempt && (isNull || countsAsEmpty(request.ErrorCode(body))):
 		b.timeOut()
 	case isNull:

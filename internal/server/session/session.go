@@ -231,8 +231,8 @@ func (s *Session) Interrupt(why Interruption) {
 }
 
 // HangUp is called when the client has closed its side of the connection. It ends the blocked requests, because
-// a BLPOP could otherwise remove an element that no client receives. Other requests continue, because the client
-// may still read their replies. It is safe for concurrent use.
+// a BLPOP could otherwise remove an element that no client receives. Other requests continue, even if the client
+// no longer reads their replies. It is safe for concurrent use.
 func (s *Session) HangUp() {
 	s.State.HungUp.Store(true)
 	s.Interrupt(ClientHungUp)

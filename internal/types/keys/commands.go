@@ -102,30 +102,35 @@ func expiryCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "expire", Flags: command.FastWrite, KeyFlags: "RW update",
+			Keeps: command.KeepsIfTTL(1),
 			Since: "1.0.0", Syntax: "key seconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key, in seconds from now.",
 			Encode:  encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
 		},
 		{
 			Name: "pexpire", Like: "expire",
+			Keeps: command.KeepsIfTTL(1000),
 			Since: "2.6.0", Syntax: "key milliseconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key, in milliseconds from now.",
 			Encode:  encodeExpiry(parse.InMillis),
 		},
 		{
 			Name: "expireat", Like: "expire",
+			Keeps: command.KeepsNothing,
 			Since: "1.2.0", Syntax: "key unix-time-seconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key to a time in unix seconds.",
 			Encode:  encodeExpiry(parse.AtSeconds),
 		},
 		{
 			Name: "pexpireat", Like: "expire",
+			Keeps: command.KeepsNothing,
 			Since: "2.6.0", Syntax: "key unix-time-milliseconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key to a time in unix milliseconds.",
 			Encode:  encodeExpiry(parse.AtMillis),
 		},
 		{
 			Name: "persist", Like: "expire",
+			Keeps: command.KeepsAll,
 			Since: "2.2.0", Syntax: "key",
 			Summary: "Removes the expiry of a key.",
 			Encode:  encodePersist,

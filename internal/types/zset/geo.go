@@ -16,6 +16,7 @@ func geoCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "geoadd", Flags: command.GrowingWrite, KeyFlags: "RW update",
+			Pushes:     command.SortedSetPush,
 			Since:      "3.2.0",
 			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
 			Syntax:     "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",

@@ -1,0 +1,179 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// observeCalls returns a command table that calls observe before a replica or a job executes one of the commands.
+func observeCalls(observe func(name string, args [][]byte), names ...string) *command.Table {
+	table := types.NewTable()
+	for _, name := range names {
+		spec := table.Find(name)
+		do := spec.Do
+		spec.Do = func(c *command.Call) {
+			observe(name, c.Args)
+			do(c)
+		}
+	}
+	return table
+}
+
+// wantSuccess sends a pipeline, and fails the test if a reply is an error.
+func wantSuccess(t *testing.T, c *resptest.Client, lines ...string) {
+	t.Helper()
+	c.SendAll(lines...)
+	for i, reply := range c.ReceiveN(len(lines)) {
+		if !resptest.Match(reply, resptest.Any) {
+			t.Fatalf("%s returned %q, want no error", lines[i], reply)
+		}
+	}
+}
+
+func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
+	t.Parallel()
+	// # is the number of the job, and % that of one of five queues. The last argument of each write names the job.
+	shapes := []string{
+		"HSET job:# f a#;LPUSH queue a#",
+		"HSET job:# f b#;XADD stream% * f b#",
+		"ZADD index% 1 c#;LPUSH queue c#",
+		"HSET job:# f d#;HGET job:# f;GET large;LPUSH queue% d#",
+	}
+	for _, port := range []string{"own client port", "router"} {
+		bubble.Run(t, port, func(t *testing.T) {
+			var stored sync.Map
+			table := observeCalls(func(name string, args [][]byte) {
+				job := string(args[len(args)-1])
+				if name == "hset" || name == "zadd" {
+					stored.Store(job, true)
+				} else if _, ok := stored.Load(job); !ok {
+					t.Errorf("%s has run before the job's data was written", args)
+				}
+			}, "hset", "zadd", "lpush", "xadd")
+			c := dialRESP3(t, startPort(t, port, "queue", withCommands(t, table)))
+			c.Want("+OK", "SET", "large", strings.Repeat("v", 300<<10))
+			for _, shape := range shapes {
+				var lines []string
+				for i := range 60 {
+					job := strings.NewReplacer("#", fmt.Sprint(i), "%", fmt.Sprint(i%5)).Replace(shape)
+					lines = append(lines, strings.Split(job, ";")...)
+				}
+				wantSuccess(t, c, lines...)
+			}
+		})
+	}
+}
+
+func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
+	t.Parallel()
+	const pop, read, missed = "BRPOP k 1", "XREAD BLOCK 1000 STREAMS k 0", "nil"
+	other := keyInPartition("other", 3)
+	cases := []struct{ wait, writes, want string }{
+		{pop, "RPUSH k x;DEL k", "k x"},
+		{pop, "LPUSH k x;LPUSH k y;LTRIM k 0 0", "k x"},
+		{pop, "RPUSH k x;LPOP k", "k x"},
+		{pop, "RPUSH k x;SET k y", "k x"},
+		{pop, "RPUSH k x;EXPIRE k 0", "k x"},
+		{pop, "RPUSH k x;FLUSHALL", "k x"},
+		{pop, "RPUSH k x;DEL k " + other, "k x"},
+		{pop, "MULTI;SET " + other + " 1;RPUSH k x;EXEC;DEL k", "k x"},
+		{pop, `RPUSH k x;EVAL "redis.call('DEL', 'k')" 1 k`, "k x"},
+		{pop, `EVAL "redis.call('RPUSH', 'k', 'x')" 1 k;DEL k`, "k x"},
+		{"BZPOPMIN k 1", "ZADD k 1 x;ZREMRANGEBYRANK k 0 -1", "k x 1"},
+		{read, "XADD k 1 f x;DEL k", "k 1-0 f x"},
+		{read, "XADD k MAXLEN 1 1 f x;XADD k MAXLEN 1 2 f y", "k 1-0 f x"},
+		{pop, "MULTI;RPUSH k x;DEL k;EXEC", missed},
+	}
+	ports := []string{"many partitions", "own client port", "other client port", "router", "Redis Cluster port"}
+	for _, port := range ports {
+		bubble.Run(t, port, func(t *testing.T) {
+			addr := startPort(t, port, "k")
+			reader := dialRESP3(t, addr)
+			writer := dialRESP3(t, addr)
+			block := func(wait string) {
+				writer.Do("DEL k")
+				reader.Send(wait)
+				time.Sleep(100 * time.Millisecond) // until the wait has reached the leader
+			}
+			for _, c := range cases {
+				if port == "Redis Cluster port" && strings.Contains(c.writes, other) {
+					continue
+				}
+				block(c.wait)
+				start := time.Now()
+				wantSuccess(t, writer, strings.Split(c.writes, ";")...)
+				if took := time.Since(start); took >= request.MaxHandover/2 {
+					t.Errorf("%s took %v, want it to end when the reader is served", c.writes, took)
+				}
+				if got := resptest.Words(reader.Receive()); got != c.want {
+					t.Errorf("after %s, %s returned %q, want %q", c.writes, c.wait, got, c.want)
+				}
+			}
+
+			native := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+			block(pop)
+			_, pushErr := native.List("k").PushRight(t.Context(), "x")
+			if deleted, err := native.Delete(t.Context(), "k"); deleted || err != nil || pushErr != nil {
+				t.Errorf("PushRight = %v, Delete = %v, %v; want nothing left to delete", pushErr, deleted, err)
+			}
+			reader.WantMessages("k x")
+		})
+	}
+}
+
+func TestPipeline_RunsUpToABlockingCommandAfterItsClientHasClosed(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for name, addr := range everyPort(t) {
+			bubble.Step(t, name, func(t *testing.T) {
+				other := dialRESP3(t, addr)
+				for _, end := range []string{"BLPOP jobs 0", "MULTI"} {
+					wantSuccess(t, other, "DEL n jobs", "RPUSH jobs x", "CLIENT PAUSE 100 WRITE")
+					c := dialRESP3(t, addr)
+					c.SendRaw(strings.Repeat(resptest.Inline("INCR n", "PUBLISH news n"), 20))
+					c.SendAll(end, "INCR n")
+					c.Close()
+					time.Sleep(2 * time.Second)
+					other.Want("20", "GET n")
+					other.Want(1, "LLEN jobs")
+				}
+			})
+		}
+	})
+}
+
+func TestBLPop_OfVeryManyKeysIsSeveralShortWrites(t *testing.T) {
+	t.Parallel()
+	keys := newManyKeys(5000, "{many}")
+	for _, port := range []string{"own client port", "other client port"} {
+		bubble.Run(t, port, func(t *testing.T) {
+			table := observeCalls(func(_ string, args [][]byte) {
+				if len(args) > len(keys.absent)/2 {
+					t.Errorf("one attempt has %d arguments, want less than half of the keys", len(args))
+				}
+			}, "blpop")
+			c := dialRESP3(t, startPort(t, port, keys.tag, withCommands(t, table)))
+			c.Want(nil, "BLPOP", keys.absent, "0.01")
+			filled := []string{keys.absent[2048], keys.absent[4999]}
+			for _, key := range filled {
+				c.Want(1, "RPUSH", key, "x")
+			}
+			for _, key := range filled {
+				c.WantWords(key+" x", "BLPOP", keys.absent, "0.01")
+			}
+		})
+	}
+}
