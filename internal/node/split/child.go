@@ -52,6 +52,8 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		if started && s.awaitMajority(a) && s.dropMoved(a) == nil {
 			parent.Splits.EndSplit()
 			s.Logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", f.Into)
+			f.SetDuplicateBytes(0)
+			s.saveParent(parent)
 		}
 	})
 }
@@ -90,6 +92,7 @@ func (s *Splitter) startLate(a *applied) bool {
 			return false
 		}
 	}
+	a.View.Close() // it would grow while the disk is slow
 	a.child.SetFork(a.Fork)
 	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
 	return s.save(a.child) &&
@@ -121,17 +124,31 @@ func (s *Splitter) saveLater(parent, child *partition.Partition) {
 	})
 }
 
-// save waits until a child has a snapshot, or is removed. It returns false if the node closes.
-func (s *Splitter) save(child *partition.Partition) bool {
+// saveParent writes a snapshot without the moved keys, if the node is in a container. Until then, a restart would hold
+// these keys twice, so their memory stays reserved.
+func (s *Splitter) saveParent(parent *partition.Partition) {
+	if !s.Partitions.Memory.Budget().Limited() {
+		return
+	}
+	for parent.Splits.LogNeeded() || parent.Splits.HasMovedKeys() {
+		if !timeutil.Sleep(s.Context, longPause) {
+			return
+		}
+	}
+	s.save(parent)
+}
+
+// save waits until a partition has a snapshot, or is removed. It returns false if the node closes.
+func (s *Splitter) save(p *partition.Partition) bool {
 	for {
-		saved, err := s.Snapshots.Save(s.Context, child)
-		if (err == nil && saved) || child.Mode() == partition.ModeAbsent {
+		saved, err := s.Snapshots.Save(s.Context, p)
+		if (err == nil && saved) || p.Mode() == partition.ModeAbsent {
 			return true
 		}
-		pause := longPause // the child is being replaced, or is split itself
+		pause := longPause // it is being replaced, or is split itself
 		if err != nil && s.Context.Err() == nil {
-			s.Logger.Error("cannot write the first snapshot of a new partition; it is tried again",
-				"partition", child.Number, "err", err)
+			s.Logger.Error("cannot write a snapshot after a split; it is tried again",
+				"partition", p.Number, "err", err)
 			pause = retryAfter
 		}
 		if !timeutil.Sleep(s.Context, pause) {

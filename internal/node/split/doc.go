@@ -36,7 +36,7 @@
 //     the only phase in which the moved keys are unavailable.
 //  4. Save. The child executes writes, and the node writes the child's first snapshot in the background.
 //  5. Drop. An applied entry after i proves that a majority has the child. The parent deletes the moved keys.
-//     Phases 4 and 5 overlap, and neither delays a write.
+//     Phases 4 and 5 overlap, and neither delays a write. In a container, the node then saves the parent too.
 //
 // The child inherits the parent's sessions. So a retry of a write that the parent has executed gets the stored
 // result from the child, and takes effect only once. Versions do not go back, because the child's indexes

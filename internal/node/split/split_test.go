@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -38,9 +39,12 @@ type fixture struct {
 	parent, child *partition.Partition
 	view          *meta.State
 	diskFull      atomic.Bool
+	savedKeys     [2]atomic.Int64 // of the newest snapshot, by partition
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T) *fixture { return newFixtureWithin(t, nil) }
+
+func newFixtureWithin(t *testing.T, budget *footprint.Budget) *fixture {
 	self := ring.NodeID{1}
 	f := &fixture{t: t, view: meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self}}, 1, 1)}
 	f.view.Placements = append(f.view.Placements,
@@ -49,7 +53,7 @@ func newFixture(t *testing.T) *fixture {
 	fatal := func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) }
 	states := peers.NewStates()
 	f.set = partition.NewSet(partition.Config{
-		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
+		Commands: types.Table(), Memory: store.NewMemory(0).Within(budget), Standby: new(standby.State),
 		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
 		Founding: 1, MaxPartitions: 2, QueueBytes: 64 << 20,
 		Leaders: peers.NewLeaders(self, 3), Peers: states, Own: new(peers.Own), View: view, Fatal: fatal, Raft: true,
@@ -89,10 +93,11 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) MayCreate(uint32, uint64) bool { return true }
 
-func (f *fixture) Save(context.Context, *partition.Partition) (saved bool, err error) {
+func (f *fixture) Save(_ context.Context, p *partition.Partition) (saved bool, err error) {
 	if f.diskFull.Load() {
 		return false, wal.ErrNoSpace
 	}
+	f.savedKeys[p.Number].Store(int64(p.Table.Len()))
 	return true, nil
 }
 
@@ -213,6 +218,24 @@ func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
 		f.expectDivided(4000)
 		if f.ReservedBytes() != 0 {
 			t.Errorf("%d bytes are still reserved", f.ReservedBytes())
+		}
+	})
+}
+
+func TestSplitter_InAContainerKeepsMemoryReservedUntilARestartWouldLoadEachKeyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixtureWithin(t, footprint.NewBudget(256<<20))
+		f.diskFull.Store(true)
+		f.step()
+		f.step()
+		f.expectDivided(4000)
+		if f.ReservedBytes() == 0 {
+			t.Error("the reservation has ended before the snapshots")
+		}
+		f.diskFull.Store(false)
+		time.Sleep(3 * time.Second)
+		if saved := f.savedKeys[0].Load() + f.savedKeys[1].Load(); saved != keys || f.ReservedBytes() != 0 {
+			t.Errorf("the new snapshots have %d of %d keys, and %d bytes are reserved", saved, keys, f.ReservedBytes())
 		}
 	})
 }
