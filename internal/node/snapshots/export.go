@@ -51,6 +51,7 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 		return nil, snapshot.Info{}, fmt.Errorf("partition %d is being replaced or split here", p.Number)
 	}
 	defer view.Close()
+	view.AllowCancel()
 	return s.writeTemporary(ctx, m, view)
 }
 

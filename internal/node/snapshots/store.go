@@ -137,6 +137,10 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return 0, nil
 	}
 	defer view.Close()
+	clientsWait := p.Mode() == partition.ModeForming
+	if !clientsWait {
+		view.AllowCancel() // the disk may hang before the first entry is read
+	}
 	// A replay of p's log could recreate a collection that was renamed to another partition. The snapshot
 	// cannot, so the collection needs its own file first.
 	if err := s.Sideloaded.Flush(ctx); err != nil {
@@ -144,7 +148,6 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	}
 	s.freeSpaceFor(p)
 	o := s.forView()
-	clientsWait := p.Mode() == partition.ModeForming
 	if clientsWait || state.lackedMemory {
 		o.Pacer = nil
 		o.DutyCycle = nil

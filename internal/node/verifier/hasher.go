@@ -66,8 +66,12 @@ type job struct {
 func (h *Hasher) AtMarker(view *partition.BackupView) {
 	j := &job{partition: view.Partition, index: view.Meta.Index}
 	h.latest.Store(j)
+	view.AllowCancel()
 	h.Go(func(ctx context.Context) {
 		hash, err := h.hash(ctx, j, view)
+		if view.Cancelled() {
+			err = errMemory
+		}
 		view.Close()
 		reply := hashReply{Index: j.index, Done: true, Hash: hash}
 		if err != nil {

@@ -8,24 +8,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
-
-// backupMemory limits the size of a partition's file on a node without a disk. The file is created in memory, and
-// needs twice its size.
-const backupMemory = 128 << 20
-
-// ErrTooLargeForMemory is the error of a partition above that limit. It is shared, so never change it.
-var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
-	"this in-memory node cannot copy such a large partition: use vega-client dump")
 
 // backupFile is a snapshot file that is open for a backup.
 type backupFile interface {
@@ -55,6 +44,7 @@ type backupPart struct {
 func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	part := &backupPart{view: view, written: make(chan struct{})}
 	part.ctx, part.cancel = context.WithCancel(m.ctx)
+	view.AllowCancel() // also while it waits for its turn
 	if m.Disk != nil {
 		view.SpillTo(m.Disk.NewSpill(view.Meta))
 	}
@@ -123,7 +113,7 @@ func (m *Manager) write(part *backupPart) error {
 	}
 	file, info, err := open(part.ctx, meta, view)
 	switch {
-	case m.Disk == nil && errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, ErrTooLargeForMemory):
 		return ErrTooLargeForMemory
 	case err != nil:
 		return fmt.Errorf("write partition %d for a backup: %w", view.Partition, err)
@@ -139,16 +129,6 @@ func (m *Manager) write(part *backupPart) error {
 		Timeline:  uint32(view.Timeline),
 	}
 	return nil
-}
-
-// writeInMemory is Disk.OpenForBackup for a node without a disk.
-func (m *Manager) writeInMemory(
-	ctx context.Context, meta snapshot.Meta, entries snapshot.Source,
-) (io.ReadCloser, snapshot.Info, error) {
-	fs := vfs.NewMem()                                          // it is freed together with the file
-	affordable := max(m.Partitions.Memory.Budget().Room()/3, 1) // the file is copied when it grows
-	fs.SetLimit(min(backupMemory, affordable))
-	return snapshot.WriteForSend(ctx, fs, "/", meta, entries, snapshot.WriteOptions{Now: m.Clock})
 }
 
 // readAt reads from the written file.

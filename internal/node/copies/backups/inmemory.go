@@ -1,0 +1,78 @@
+package backups
+
+import (
+	"context"
+	"io"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+const (
+	// backupMemory limits the size of a partition's file on a node without a disk.
+	backupMemory = 128 << 20
+	chunkBytes   = 64 << 10
+)
+
+// ErrTooLargeForMemory is the error of a partition above that limit, or of one for which the container has no room.
+// It is shared, so never change it.
+var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
+	"this in-memory node cannot copy such a large partition: use vega-client dump")
+
+// writeInMemory is Disk.OpenForBackup for a node without a disk.
+func (m *Manager) writeInMemory(
+	ctx context.Context, meta snapshot.Meta, entries snapshot.Source,
+) (io.ReadCloser, snapshot.Info, error) {
+	budget := m.Partitions.Memory.Budget()
+	// Until the next garbage collection, Room still counts the files that were closed.
+	share := max(budget.Room(), budget.Headroom()) / (maxBackupsInMemory + 1)
+	file := &memoryFile{budget: budget, limit: min(backupMemory, share)}
+	info, err := snapshot.Encode(ctx, file, meta, entries)
+	if err != nil {
+		return nil, info, err
+	}
+	return memoryReader{io.NewSectionReader(file, 0, file.size)}, info, nil
+}
+
+// memoryFile grows in chunks, so it never needs more memory than its size.
+type memoryFile struct {
+	budget      *footprint.Budget
+	chunks      []*[chunkBytes]byte
+	size, limit int64
+}
+
+// Write implements io.Writer.
+func (f *memoryFile) Write(p []byte) (n int, err error) {
+	if f.size+int64(len(p)) > f.limit {
+		return 0, ErrTooLargeForMemory
+	}
+	if f.budget.Level() == footprint.Exhausted {
+		return 0, snapshot.ErrNoMemory
+	}
+	for n < len(p) {
+		if f.size%chunkBytes == 0 {
+			f.chunks = append(f.chunks, new([chunkBytes]byte))
+		}
+		copied := copy(f.chunkFrom(f.size), p[n:])
+		n += copied
+		f.size += int64(copied)
+	}
+	return n, nil
+}
+
+// ReadAt reads a range that lies within the file.
+func (f *memoryFile) ReadAt(p []byte, off int64) (n int, err error) {
+	for n < len(p) {
+		n += copy(p[n:], f.chunkFrom(off+int64(n)))
+	}
+	return n, nil
+}
+
+func (f *memoryFile) chunkFrom(off int64) []byte { return f.chunks[off/chunkBytes][off%chunkBytes:] }
+
+// memoryReader is the backupFile of a memoryFile.
+type memoryReader struct{ *io.SectionReader }
+
+// Close leaves the memory to the garbage collector.
+func (memoryReader) Close() error { return nil }

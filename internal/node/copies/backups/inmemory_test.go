@@ -1,0 +1,69 @@
+package backups
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// fullCache returns a Manager without a disk and without room in its budget. overwrite replaces its 4 MB of values.
+func fullCache(t *testing.T) (m *Manager, overwrite func()) {
+	budget := footprint.NewBudget(80 << 20)
+	m, _ = newManager(t)
+	m.Disk = nil
+	m.Partitions = newSet(t, store.NewMemory(0).Within(budget))
+	t.Cleanup(m.Close)
+	overwrite = func() {
+		value := make([]byte, 4000)
+		for i := range 1000 {
+			rand.Read(value)
+			key := fmt.Append(nil, i)
+			stripe, hash := m.Partitions.Partitions()[0].Table.LockKey(key)
+			stripe.Put(hash, key, value, store.Meta{Version: 1})
+			stripe.Unlock()
+		}
+	}
+	put(t, m.Partitions, "0", "")
+	overwrite()
+	budget.AddTables(budget.Room())
+	return m, overwrite
+}
+
+func TestManager_BacksUpAFullCacheWithoutADisk(t *testing.T) {
+	m, _ := fullCache(t)
+	token, err := begin(t, m)
+	check(t, err)
+	fs := vfs.NewMem()
+	path := "/" + snapshot.FileName(1, 1)
+	file, err := fs.Create(path)
+	check(t, err)
+	buf := make([]byte, 100_000)
+	for off, n := 0, len(buf); n > 0; off += n {
+		_, n, err = m.Read(t.Context(), token, 0, int64(off), buf)
+		check(t, err)
+		_, err = file.Write(buf[:n])
+		check(t, err)
+	}
+	if info, err := snapshot.Verify(fs, path); err != nil || info.Entries != 1000 {
+		t.Errorf("the file has %d entries, want 1000 (error: %v)", info.Entries, err)
+	}
+}
+
+func TestManager_WritersCancelAnUnreadBackupThatExhaustsTheBudget(t *testing.T) {
+	m, overwrite := fullCache(t)
+	token, err := begin(t, m)
+	check(t, err)
+	budget := m.Partitions.Memory.Budget()
+	budget.AddTables(budget.Size())
+	overwrite()
+	budget.AddTables(-budget.Size() - 8<<20)
+	if _, err := read(t, m, token); !errors.Is(err, snapshot.ErrNoMemory) {
+		t.Errorf("reading the backup returned %v, want ErrNoMemory", err)
+	}
+}
