@@ -15,9 +15,6 @@ import (
 
 // The errors of this file are shared, so never change them.
 var (
-	// A proxy passes this text to its RESP client, which may look for the words of Redis.
-	errCommandMemoryLimit = wire.NewError(wire.MemoryLimit, request.ErrOutOfMemory.Text)
-
 	errNotDurable = wire.NewError(wire.Unsupported,
 		"an in-memory node cannot provide the requested durability")
 	errClusterDurability = wire.NewError(wire.Unsupported,
@@ -55,14 +52,16 @@ func (c *conn) checkCommands(r *request.Request) (grows bool, err error) {
 }
 
 // memoryError returns the refusal of a request that adds data while the memory is full.
-func memoryError(r *request.Request) error {
+func (c *conn) memoryError(r *request.Request) error {
+	err := c.engine.OutOfMemory()
 	switch {
 	case !r.Native || r.Form == request.AllOrNothing:
-		return request.ErrOutOfMemory
+		return err
 	case r.Form == request.Transaction:
-		return request.Aborted(request.ErrOutOfMemory)
+		return request.Aborted(err)
 	}
-	return errCommandMemoryLimit
+	// A proxy passes this text to its RESP client, which may look for the words of Redis.
+	return wire.NewError(wire.MemoryLimit, err.Text)
 }
 
 // checkSession checks the idempotency key of a native request, and the form of its predecessor.

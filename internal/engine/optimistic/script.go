@@ -139,7 +139,7 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 	case readOnly && !flags.NoWrites:
 		return errWritesInReadOnly
 	case !flags.NoWrites && !flags.AllowOOM && ws.source.overMemoryLimit(command.KeyList{}):
-		return request.ErrOutOfMemory
+		return ws.runner.OutOfMemory()
 	case flags.NoCluster && ws.caller.RedisCluster:
 		return errNoClusterFlag
 	}

@@ -17,7 +17,8 @@ import (
 
 // ErrLimit refuses a write that would add data to a node at its memory limit. Nothing was executed.
 var ErrLimit = errors.New(
-	"a node with a copy of this partition has reached its memory limit; delete something or raise memory-limit there")
+	"a node with a copy of this partition has reached its memory limit; delete something, " +
+		"or raise memory-limit or the limit of the container there")
 
 // MinLimit is the smallest memory limit that allows any data, in bytes. Programs set less, such as
 // maxmemory 1, to refuse all writes.
