@@ -65,10 +65,13 @@ type Reader struct {
 	Raw      []byte // the value with its type; valid until the next call of Next
 	Offset   int64  // of the key's beginning in the file
 
-	// PartBytes, unless it is 0, makes Next return a longer list, set, sorted set or hash in parts of about this
-	// size. Each part is a value of that type with the next elements. Part counts them from 1; 0: a whole value.
+	// PartBytes, unless it is 0, makes Next return a longer list, set, sorted set, hash or stream in parts of about
+	// this size. Each has the next elements: see Restorer.Part. Part counts them from 1; 0: a whole value.
 	PartBytes int
 	Part      int
+	// Admit, unless it is nil, is called before the buffer for a value grows to a number of bytes. Its error ends the
+	// reading.
+	Admit func(bytes int64) error
 
 	// Keys is about how many keys the file has, if it says so.
 	Keys uint64
@@ -137,8 +140,9 @@ func (r *Reader) more(n uint64) error {
 		r.begin = 0
 	}
 	for uint64(len(r.buf)-at) < n {
-		if len(r.buf) == cap(r.buf) { // double it, so that a damaged length does not allocate more than the file has
-			r.buf = slices.Grow(r.buf, max(len(r.buf), readBytes))
+		if err := r.growIfFull(int64(at) + int64(min(n, maxText))); err != nil {
+			r.d.b = r.buf[at:]
+			return err
 		}
 		got, err := r.in.Read(r.buf[len(r.buf):min(cap(r.buf), len(r.buf)+readBytes)])
 		r.buf = r.buf[:len(r.buf)+got]
@@ -153,6 +157,26 @@ func (r *Reader) more(n uint64) error {
 	r.d.b = r.buf[at:]
 	return nil
 }
+
+// growIfFull makes room in a buffer that needs a number of bytes. Without Admit, it only doubles the buffer, so that
+// a damaged length does not allocate more than the file has.
+func (r *Reader) growIfFull(needed int64) error {
+	if len(r.buf) < cap(r.buf) {
+		return nil
+	}
+	size := int64(max(2*len(r.buf), readBytes))
+	if r.Admit != nil {
+		size = max(needed, int64(len(r.buf))*5/4) + readBytes
+		if err := r.Admit(size); err != nil {
+			return err
+		}
+	}
+	r.buf = append(make([]byte, 0, size), r.buf...)
+	return nil
+}
+
+// Expansion returns the bytes that decompression adds to the current value or part.
+func (r *Reader) Expansion() int64 { return r.d.saved }
 
 // at returns the place in the file.
 func (r *Reader) at() int64 { return r.before + int64(len(r.buf)-len(r.d.b)) }
@@ -207,6 +231,7 @@ func (r *Reader) stop(offset int64, err error) bool {
 
 // Next reads the next key. It returns false at the end and after an error.
 func (r *Reader) Next() bool {
+	r.d.saved = 0
 	if r.parts.left > 0 && r.err == nil {
 		return r.nextPart()
 	}
@@ -248,8 +273,9 @@ func (r *Reader) entry(code uint8) bool {
 		// from here on, each program has its own meanings
 		shape = ""
 	}
-	head, item, divisible := divideShape(shape)
-	inParts := divisible && r.PartBytes > 0
+	head, item, tail, divisible := divideShape(shape)
+	// The counters of a stream of Redis 6 are computed from all its entries.
+	inParts := divisible && r.PartBytes > 0 && code != codeStream
 	if inParts {
 		r.d.skip(head)
 	} else {
@@ -267,7 +293,7 @@ func (r *Reader) entry(code uint8) bool {
 		return false
 	}
 	if inParts {
-		return r.firstPart(code, all[value:len(all)-len(r.d.b)], item)
+		return r.firstPart(code, all[value:len(all)-len(r.d.b)], item, tail)
 	}
 	r.Raw = all[value-1 : len(all)-len(r.d.b)]
 	r.hidden = r.Raw[0]

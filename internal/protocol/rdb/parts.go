@@ -6,22 +6,24 @@ import "strings"
 type partState struct {
 	head []byte // the type, and what precedes the number of items
 	item string // the shape of an item
+	tail string // the shape of what follows the last item, such as the groups of a stream
 	left uint64 // items
 	raw  []byte // the memory of Reader.Raw
 }
 
-// divideShape reports whether a shape ends with its only repetition. For "8(ltt)", head is "8" and item is "ltt".
-func divideShape(shape string) (head, item string, ok bool) {
+// divideShape divides a shape at its first repetition, if it has one. For "8(tt)ll", the results are "8", "tt" and "ll".
+func divideShape(shape string) (head, item, tail string, ok bool) {
 	head, rest, _ := strings.Cut(shape, "(")
-	item, ok = strings.CutSuffix(rest, ")")
-	return head, item, ok && !strings.Contains(item, "(")
+	item, tail, ok = strings.Cut(rest, ")")
+	return head, item, tail, ok
 }
 
 // firstPart starts a value whose number of items comes next in the file.
-func (r *Reader) firstPart(code uint8, head []byte, item string) bool {
+func (r *Reader) firstPart(code uint8, head []byte, item, tail string) bool {
 	p := &r.parts
 	p.head = append(append(p.head[:0], code), head...)
 	p.item = item
+	p.tail = tail
 	p.left = r.d.length()
 	return r.nextPart()
 }
@@ -34,6 +36,9 @@ func (r *Reader) nextPart() bool {
 	var items uint64
 	for ; items < p.left && r.at()+r.d.saved < end && r.d.err == nil; items++ {
 		r.d.skip(p.item)
+	}
+	if items == p.left {
+		r.d.skip(p.tail)
 	}
 	if r.d.err != nil {
 		r.err = r.damaged(r.d.err)

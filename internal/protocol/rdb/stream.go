@@ -86,6 +86,9 @@ func (d *decoder) stream(code uint8) *Stream {
 		first := d.rawID(d.text())
 		d.streamBlock(s, first, d.text())
 	}
+	if d.partial && len(d.b) == 0 { // only the last part has more than entries
+		return s
+	}
 	size := d.length()
 	s.Last = d.id()
 	s.Added = size
@@ -96,7 +99,7 @@ func (d *decoder) stream(code uint8) *Stream {
 	} else if len(s.Entries) > 0 {
 		s.First = s.Entries[0].ID
 	}
-	d.require(size == uint64(len(s.Entries)))
+	d.require(d.partial || size == uint64(len(s.Entries)))
 	for range d.items {
 		g := d.group(code)
 		if code == codeStream { // Redis 6 did not count, so the count begins at the first entry that is left

@@ -74,9 +74,11 @@ func (p *producers) dump() *rdb.Producers {
 	return &p.Producers
 }
 
-// restore fills an empty stream. scratch is for its elements.
+// restore fills an empty stream, or appends to one without groups. scratch is for its elements.
 func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
-	s.restored = scratch
+	if !s.exists {
+		s.restored = scratch
+	}
 	for _, e := range from.Entries {
 		s.add(streamID(e.ID), e.Fields)
 	}
@@ -102,7 +104,9 @@ func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 			g.assign(pending{id: streamID(p.ID), consumer: owner, at: p.Delivered, times: int64(p.Count)}, 0)
 		}
 	}
-	s.FillStream(scratch)
+	if s.restored != nil {
+		s.FillStream(scratch)
+	}
 	s.restored = nil
 	scratch.Reset()
 }

@@ -28,7 +28,7 @@ type batchKey struct {
 	value, end int   // the key ends where the value begins
 	expireAt   int64 // unix ms; 0: never
 	offset     int64 // in the file
-	extends    bool  // the value is a later part of a collection
+	part       int   // see rdb.Reader.Part
 }
 
 // A batch is full at batchBytes, or earlier if the batches of all partitions together would
@@ -92,6 +92,9 @@ func (i *job) divide(
 	if i.Memory.Limit() > 0 {
 		r.PartBytes = share
 	}
+	if i.Memory.Budget().Limited() {
+		r.Admit = i.admitValue
+	}
 	var key []byte
 	for ctx.Err() == nil && r.Next() {
 		if keys == 0 {
@@ -106,7 +109,7 @@ func (i *job) divide(
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
 		p := i.Slots.Of(key)
-		if r.Part > 0 || len(r.Raw) > share {
+		if r.Part > 0 || int64(len(r.Raw))+r.Expansion() > int64(share) {
 			i.Progress(r.Offset, size)
 			if err := direct.storeCurrent(i.tables[p], key, r); err != nil {
 				return 0, err
@@ -130,6 +133,16 @@ func (i *job) divide(
 		}
 	}
 	return keys, r.Err()
+}
+
+// admitValue returns an error if the container has no room for a value in a buffer and in its table.
+func (i *job) admitValue(bytes int64) error {
+	budget := i.Memory.Budget()
+	if budget.Limited() && i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
+		return fmt.Errorf("the container's memory limit has no room for two copies of this value (%d MiB or more); "+
+			"raise that limit for the import", bytes>>20)
+	}
+	return nil
 }
 
 // memoryPerBatch divides 1/64 of the memory limit among the batches.
@@ -205,19 +218,28 @@ func (w *worker) store(b *batch) error {
 
 // storeCurrent stores the current value of r, without a copy in a batch.
 func (w *worker) storeCurrent(t *store.Table, key []byte, r *rdb.Reader) error {
-	k := batchKey{expireAt: r.ExpireAt, offset: r.Offset, extends: r.Part > 1}
+	k := batchKey{expireAt: r.ExpireAt, offset: r.Offset, part: r.Part}
+	if r.Expansion() > 0 {
+		if err := w.admitValue(int64(len(r.Raw)) + r.Expansion()); err != nil {
+			return fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, key, err)
+		}
+	}
 	err := w.storeValue(t, hashedKey{key, t.Hash(key)}, k, r.Raw)
 	w.Memory.Maintain(w.tables) // growing trees leave free blocks behind
 	return cmp.Or(err, w.checkMemory())
 }
 
 func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte) error {
-	v, err := w.values.Value(raw)
+	decode := w.values.Value
+	if k.part > 0 {
+		decode = w.values.Part
+	}
+	v, err := decode(raw)
 	if err == nil { // a backup could not be restored otherwise
 		err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.MaxValueBytes))
 	}
 	put := w.types.Store
-	if k.extends {
+	if k.part > 1 {
 		put = w.types.Extend
 	}
 	if err == nil {

@@ -8,7 +8,7 @@
 //	file ─▶ divide ─▶ one batch for each partition ─▶ workers ─▶ tables
 //
 // With a memory limit, the batches are a small share of it. The calling goroutine stores larger values itself, so
-// only one of them is in memory twice. It reads a list, set, sorted set or hash in parts.
+// only one of them is in memory twice. It reads a list, set, sorted set, hash or stream in parts.
 //
 // A backup has a file for each of its partitions, and these are read in parallel. It may have another number of
 // partitions than the new node.

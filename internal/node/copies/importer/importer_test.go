@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -124,13 +125,22 @@ func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
 }
 
 func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
-	for _, typ := range []rdb.Type{rdb.List, rdb.Set, rdb.Sorted, rdb.Hash} {
+	for _, typ := range []rdb.Type{rdb.List, rdb.Set, rdb.Sorted, rdb.Hash, rdb.StreamType} {
 		value := &rdb.Value{Type: typ}
+		stream := &rdb.Stream{Last: rdb.StreamID{Ms: 5000}, Added: 4000, Groups: []rdb.Group{{
+			Name: []byte("group"), Last: rdb.StreamID{Ms: 7}, Consumers: []rdb.Consumer{{Name: []byte("consumer")}},
+			Pending: []rdb.Pending{{ID: rdb.StreamID{Ms: 7}, Count: 2}},
+		}}}
 		for i := range 3000 {
 			text := fmt.Appendf(nil, "%0200d", i)
 			// The first third of a hash has expired.
 			element := rdb.Element{Key: text, Value: text, Score: float64(i % 7), ExpireAt: int64(1 + i)}
 			value.Elements = append(value.Elements, element)
+			fields := [][]byte{fmt.Append(nil, "field", i/500), text}
+			stream.Entries = append(stream.Entries, rdb.StreamEntry{ID: rdb.StreamID{Ms: uint64(1 + i)}, Fields: fields})
+		}
+		if typ == rdb.StreamType {
+			value = &rdb.Value{Type: typ, Stream: stream}
 		}
 		run := func(limit int64) (sum uint64, steps int) {
 			o, tables := target(t, limit)
@@ -149,6 +159,18 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 		want, _ := run(0)
 		if got, steps := run(16 << 20); got != want || steps < 20 {
 			t.Errorf("%s: checksum %x after %d steps, want %x after many", value.TypeName(), got, steps, want)
+		}
+	}
+}
+
+func TestRun_NamesTheValueForWhichTheContainerHasNoRoom(t *testing.T) {
+	for bytes, fits := range map[int]bool{4 << 20: true, 19 << 20: false} {
+		o, _ := target(t, 0)
+		o.Memory.Within(footprint.NewBudget(56 << 20))
+		_, err := Run(t.Context(), rdbSourceOf(t, 1, &rdb.Value{Text: make([]byte, bytes)}), o)
+		refused := strings.Contains(fmt.Sprint(err), `"key0": the container's memory limit`)
+		if fits != (err == nil) || fits == refused {
+			t.Errorf("importing %d bytes returned %v", bytes, err)
 		}
 	}
 }
