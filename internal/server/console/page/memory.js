@@ -15,15 +15,19 @@ const resident = h('section', { class: 'card resident' });
 const parts = { data: 'keys and values', indexes: 'search indexes', retained: 'snapshots and deleted values', free: 'free space in tables', buffers: 'clients and scripts', runtime: 'logs and Go runtime', code: 'program code' };
 
 export function show() {
-  const { node, server } = state.live.facts, sizes = server.resident_bytes, sum = total(Object.values(sizes));
+  const { node, server, memory } = state.live.facts, sum = total(Object.values(server.resident_bytes));
+  // The kernel can drop the pages of the code, so they are not a part of the budget.
+  const available = Math.max(server.budget_bytes - (sum - server.resident_bytes.code), 0);
+  const sizes = { ...server.resident_bytes, available }, names = server.budget_bytes > 0 ? { ...parts, available: 'available in the container' } : parts;
   const segment = part => {
-    const e = h('i', { 'data-part': part, title: parts[part] });
-    e.style.width = `${sizes[part] / sum * 100}%`;
+    const e = h('i', { 'data-part': part, title: `${names[part]}: ${bytes(sizes[part])}` });
+    e.style.width = `${sizes[part] / (sum + available) * 100}%`;
     return e;
   };
-  renew(resident, h('h2', {}, `${nameOf(node.node_id)} uses ${bytes(sum)}`, server.budget_bytes > 0 && h('small', {}, ` ${percent(server.footprint_bytes / server.budget_bytes)} of its memory budget is taken`)),
-    h('div', { 'aria-hidden': 'true' }, Object.keys(parts).map(segment)),
-    h('ul', {}, Object.entries(parts).map(([part, name]) => h('li', {}, h('i', { 'data-part': part }), `${name} `, h('b', {}, bytes(sizes[part]))))));
+  const limit = memory.limit_bytes > 0 && h('small', {}, ` Its data takes ${percent(memory.used_bytes / memory.limit_bytes)} of the limit of ${bytes(memory.limit_bytes)}`);
+  renew(resident, h('h2', {}, `Node ${nameOf(node.node_id)} uses ${bytes(sum)}`, limit),
+    h('div', { 'aria-hidden': 'true' }, Object.keys(names).map(segment)),
+    h('ul', {}, Object.entries(names).map(([part, name]) => h('li', {}, h('i', { 'data-part': part }), `${name} `, h('b', {}, bytes(sizes[part]))))));
 }
 
 export function open(page) {
