@@ -45,8 +45,9 @@ type fileReader struct {
 	lo, hi int
 	off    int64 // file offset of buf[lo]
 
-	plain []byte // a decompressed body
-	large []byte // a large entry, assembled from its pieces
+	plain      []byte // a decompressed body
+	large      []byte // a large entry, assembled from its pieces
+	largeBytes int64  // its complete length, according to its first piece
 
 	helpers *helpers // nil: the reader passes all entries to the sink itself
 }
@@ -322,12 +323,16 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 	if first != (r.large == nil) || first != (bh.entries == 1) || bh.entries > 1 {
 		return corrupt(r.path, at, "a piece of a large entry is out of place")
 	}
+	if !first {
+		r.growLarge(len(body))
+	}
 	r.large = append(r.large, body...)
 	var p prefix
 	if err := decodePrefix(r.large, r.h.Index, &p); err != nil {
 		return corrupt(r.path, at, "%v", err)
 	}
 	total := p.entryLen()
+	r.largeBytes = int64(total)
 	have := uint64(len(r.large))
 	switch {
 	case total <= MaxBlockBytes || have > total:
@@ -345,6 +350,21 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 	r.large = nil
 	r.count(e)
 	return sink(scratch[:1])
+}
+
+// growLarge makes room for the next piece. It takes few steps, and the last one has the exact size, because a container
+// may have no room for a third copy of the value. A wrong length allocates at most the size of the file, or four
+// times the pieces so far.
+func (r *fileReader) growLarge(piece int) {
+	needed := int64(len(r.large) + piece)
+	if needed <= int64(cap(r.large)) {
+		return
+	}
+	size := max(r.largeBytes, needed)
+	for size > max(4*needed, r.size) {
+		size /= 4
+	}
+	r.large = append(make([]byte, 0, size), r.large...)
 }
 
 // count counts an entry. Only the first part of a large collection counts.
