@@ -59,7 +59,7 @@ func (s *Session) limitOutput(held int) {
 	case s.exceedsBuffers():
 		s.abrupt = true
 		s.Fail(metrics.ClosedBufferLimit,
-			fmt.Errorf("replies unread by all clients exceed buffer-limit or the container (%d bytes); this one holds %d",
+			fmt.Errorf("unread replies exceed buffer-limit or the container (%d bytes); this client holds %d",
 				s.Shared.Buffers.Capacity(), s.Account.Held()))
 	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
 		s.refuseOutput(&OutputError{
