@@ -217,6 +217,11 @@ programs: ## real programs that people run on Redis, on one node, on a cluster, 
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 $(ARGS)
 	$(if $(ARGS),,$(GO) -C test/programs test -count=1 -v . -tools $(PROGRAMS))
 	$(if $(ARGS),,$(MAKE) test-goredis ONLY=RediSearch)
+	$(if $(ARGS),,$(MAKE) programs-backlog)
+
+.PHONY: programs-backlog
+programs-backlog: $(REDIS)/bin/redis-server ## five job queues with 200,000 jobs each run their bulk operations on Redis, one node and three (ARGS="--backlog 5000 rq")
+	$(MAKE) programs ARGS="--redis $(REDIS)/bin/redis-server --backlog 200000 --limit 20m $(ARGS)"
 
 .PHONY: programs-failover
 programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, spared, nodes, redis, redis-calm)

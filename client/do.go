@@ -36,7 +36,8 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 		return c.failure(cl, nil)
 	}
 	var err error
-	if cn := c.launch(ctx, cl); cn == nil || !c.awaitSuccess(ctx, cl, cn) {
+	attempt := c.attemptContext(ctx, cl)
+	if cn := c.launch(attempt, cl); cn == nil || !c.awaitSuccess(attempt, cl, cn) {
 		err = c.retryOrFail(ctx, cl, deadline)
 	}
 	if cl.session != nil {

@@ -54,7 +54,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 			return c.failure(cl, nil)
 		}
 		cl.markRetry()
-		if c.send(ctx, cl, cn) && c.awaitSuccess(ctx, cl, cn) {
+		attempt := c.attemptContext(ctx, cl)
+		if c.send(attempt, cl, cn) && c.awaitSuccess(attempt, cl, cn) {
 			return nil
 		}
 		if last.explainTimeout(cl) {

@@ -141,11 +141,18 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	client := cn.link.node.client
 	silent := cn.silent.Load()
 	sharedInUse := false
+	patient := false
+	alive := cn.reads.Load() != cn.lastSeen
 	cn.mu.Lock()
 	busy = cn.inFlight > 0
 	late := cn.endCalls(func(cl *call) retry.Outcome {
 		sharedInUse = sharedInUse || cl.sharesContext
-		if cl.position > cn.oldestAnswered {
+		extends := cl.detached.extraTicks > 0 && cl.state == callSent
+		if extends {
+			cl.detached.extraTicks--
+			patient = true
+		}
+		if cl.position > cn.oldestAnswered || (extends && alive) {
 			cl.expires = now + client.sweeper.timeoutTicks
 		}
 		if timedOut := cl.mayExpire && int32(now-cl.expires) >= 0; timedOut {
@@ -164,6 +171,9 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	}
 	cn.mu.Unlock()
 	wake(late)
+	if patient && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2 {
+		cn.sendProbe()
+	}
 	if busy {
 		cn.checkSilence(tick)
 	} else {

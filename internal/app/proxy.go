@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -18,7 +19,8 @@ const proxyRequests = 1 << 16
 // when a client first needs it.
 func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 	return proxy.New(proxy.Options{
-		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.logger, Removal: n.removal,
+		CurrentTimeout: func() time.Duration { return n.Settings().ProxyTimeout },
+		MaxRequests:    proxyRequests, Logger: n.logger, Removal: n.removal,
 		Version: version,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			return proxy.Dial(ctx, client.Options{

@@ -13,6 +13,7 @@ import (
 func TestProxy_UsesTheTimeoutOfTheSettings(t *testing.T) {
 	n := &Node{cfg: Config{Server: config.Default(), Logger: slog.New(slog.DiscardHandler)}}
 	n.cfg.ProxyTimeout = time.Minute
+	n.live = config.NewLive(n.cfg.Server)
 	cluster := n.newProxy(nil)
 	defer cluster.Close()
 	if got := cluster.RequestTimeout(); got != time.Minute {

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
@@ -26,6 +28,9 @@ func NewCommit(maxValue int64, v clusterversion.Version) *Commit {
 	SetVersion(c.entry, v)
 	return c
 }
+
+// Grow makes room for n more bytes, so that a large entry is allocated only once.
+func (c *Commit) Grow(n int) { c.entry = slices.Grow(c.entry, n) }
 
 // Check requires that key still has a version; 0: that it is absent.
 func (c *Commit) Check(key []byte, version uint64) {

@@ -106,7 +106,11 @@ func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
 }
 
 func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
-	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxValueBytes = 1 << 20 }})
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
+		c.MaxValueBytes = 1 << 20
+		c.OutputLimit = 4 << 20
+		c.BufferLimit = 32 << 20
+	}})
 	c := h.Connect()
 	idle := h.Server.Buffers.Used()
 	for _, call := range []string{
@@ -114,7 +118,7 @@ func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 	} {
 		source := "local s = ('x'):rep(5e4) redis.call('SET', 'first', 1) " +
 			"for i = 1, 2000 do redis.pcall(" + call + ") end"
-		c.Want("-ERR not enough memory...", "EVAL", source, 0)
+		c.Want("-ERR the request needs more memory than buffer-limit...", "EVAL", source, 0)
 		c.Want(0, "DBSIZE")
 		c.Want("+OK", "SCRIPT FLUSH")
 		if used := h.Server.Buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
@@ -128,4 +132,36 @@ func TestScript_CanUseTheLargestValue(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("k", int(config.Default().MaxValueBytes))
 	h.Connect().Want(67108864, "EVAL", "return #redis.call('GET', 'k')", "0")
+}
+
+func smallBuffers(c *config.Server) {
+	c.MaxValueBytes = 1 << 20
+	c.OutputLimit = 2 << 20
+	c.BufferLimit = 4 << 20
+}
+
+func TestScript_DeletesMoreDataThanItsBudgetHolds(t *testing.T) {
+	const keys = 1000
+	h := harness.New(t, harness.Options{Settings: smallBuffers})
+	c := h.Connect()
+	for _, source := range []string{
+		"local all = {} for i = 1, ARGV[1] do all[i] = i end redis.call('UNLINK', unpack(all))",
+		"for i = 1, ARGV[1] do redis.call('STRLEN', i) redis.call('DEL', i, 'absent' .. i) end",
+	} {
+		for i := range keys {
+			c.Want(10_001, "SETRANGE", i+1, 10_000, "x")
+		}
+		c.Want(nil, "EVAL", source, 0, keys)
+		c.Want(0, "DBSIZE")
+	}
+}
+
+func TestScript_BorrowsNothingForAReaderOrForMadeUpValues(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	h.Preload("k", 1<<20)
+	const hoard = "local t = {} for i = 1, 100 do t[i] = redis.call('GET', 'k') end return #t"
+	connectWithRights(h, authtest.Reader("")).Want("-ERR not enough memory...", "EVAL", hoard, 0)
+	c := h.Connect()
+	c.Want(100, "EVAL", hoard, 0)
+	c.Want("-ERR not enough memory...", "EVAL", "return #('x'):rep(1e8)", 0)
 }

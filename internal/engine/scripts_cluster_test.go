@@ -153,7 +153,7 @@ func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T
 }
 
 func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
-	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem()})
+	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Settings: smallBuffers})
 	// The other scripts declare the key of this one, so they form a batch while it runs.
 	first := h.Dial()
 	first.Send("EVAL", "for i = 1, 3000000 do end return redis.call('SET', KEYS[1], 1)", 1, "{a}0")
@@ -166,7 +166,7 @@ func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 		size := 10
 		wants[c] = nil
 		if i%7 == 3 {
-			size = 400 << 10 // three such values exceed the largest record
+			size = 800 << 10 // three such values exceed buffer-limit
 			wants[c] = "-..."
 		}
 		c.Send("EVAL", source, 2, fmt.Sprint("{a}", i+1), "{a}0", size)

@@ -104,6 +104,7 @@ func TestEval_IsAtomic(t *testing.T) {
 
 func TestEval_DataIsBounded(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
+	c.Want("+OK", "CONFIG SET buffer-limit 256MiB")
 	transaction := func(mebibytes int) string {
 		var b strings.Builder
 		for i := range mebibytes {
@@ -111,7 +112,7 @@ func TestEval_DataIsBounded(t *testing.T) {
 		}
 		return "MULTI\r\nEVAL return(1) 0\r\n" + b.String() + "EXEC\r\n"
 	}
-	if got := c.Exchange(transaction(300)); !strings.HasSuffix(got, "exceed 256 MiB\r\n") {
+	if got := c.Exchange(transaction(300)); !strings.Contains(got, "than buffer-limit") {
 		t.Errorf("300 MiB: %q", got[max(0, len(got)-100):])
 	}
 	c.Want(nil, `EVAL "return redis.call('GET', '1')" 0`)

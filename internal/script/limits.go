@@ -4,7 +4,7 @@ import (
 	"runtime"
 )
 
-// DefaultMaxMemory limits one script of a server: its Lua values, its reply, and its copies of keys.
+// DefaultMaxMemory limits one script of a server: its Lua values and its reply. Input.Elsewhere adjusts it.
 // Valkey's test of cmsgpack keeps about 70 MiB in gopher-lua's tables.
 const DefaultMaxMemory = 80 << 20
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -173,8 +174,9 @@ func (vm *machine) errorTable(text string) *lua.LTable {
 // A replyWriter converts the result of a script to a reply.
 type replyWriter struct {
 	*resp.Writer
-	vm    *machine
-	depth int
+	vm      *machine
+	depth   int
+	prepaid int // bytes that array has charged for values that are not written yet
 }
 
 // maxResultDepth is the nesting depth at which Redis runs out of Lua stack.
@@ -218,9 +220,14 @@ func (w *replyWriter) value(v lua.LValue) {
 // fits charges a value with this text to the script's memory limit. If it returns false, the script is
 // stopped, and its reply is dropped.
 func (w *replyWriter) fits(text lua.LString) bool {
-	const overhead = 12 // its type, length and line ends, on average
-	return w.vm.meter.Done() == nil && w.vm.meter.fits(overhead+len(text))
+	size := valueOverhead + len(text)
+	paid := min(size, w.prepaid)
+	w.prepaid -= paid
+	return w.vm.meter.Done() == nil && w.vm.meter.fits(size-paid)
 }
+
+// valueOverhead is the average size of the type, the length and the line ends of a value in a reply.
+const valueOverhead = 12
 
 // table writes a Lua table. A special field selects the type of the reply: {err = "ERR no"} is an error,
 // {ok = "OK"} a simple string, {double = 1.5} a double, and so on. Any other table is an array.
@@ -276,9 +283,15 @@ func (w *replyWriter) table(t *lua.LTable) {
 }
 
 func (w *replyWriter) array(t *lua.LTable) {
-	n := 0
-	for tableGet(t, n+1) != lua.LNil { // the first nil ends the array
+	var n, size int
+	for v := tableGet(t, 1); v != lua.LNil; v = tableGet(t, n+1) { // the first nil ends the array
+		text, _ := v.(lua.LString)
+		size = min(size+valueOverhead+len(text), 1<<30)
 		n++
+	}
+	if size > keepBytes && w.vm.meter.fits(size) { // growing step by step would leave four times as much garbage
+		w.Buf = slices.Grow(w.Buf, size)
+		w.prepaid += size
 	}
 	w.Array(n)
 	for i := 1; i <= n; i++ {

@@ -239,23 +239,6 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 	})
 }
 
-func TestAcrossPartitions_ATransactionThatIsTooLargeWritesNothing(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		ctx := t.Context()
-		c := startSharded(t, 2)
-		const script = `redis.call('SET', KEYS[1], 1)
-		for i = 1, 12 do redis.call('SET', KEYS[2] .. i, string.rep('x', 1000000)) end`
-		err := c.proxy.Eval(ctx, script, []string{c.tag(0), c.tag(1)}).Err()
-		if err == nil || !strings.Contains(err.Error(), "maximum size") {
-			t.Errorf("the error is %v", err)
-		}
-		if n, err := c.proxy.DBSize(ctx).Result(); n != 0 || err != nil {
-			t.Errorf("%d keys were written: %v", n, err)
-		}
-	})
-}
-
 func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -264,17 +247,15 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 		element := strings.Repeat("x", 700_000)
 		for _, tags := range [][2]string{{c.tag(0), c.tag(1)}, {c.tag(1), c.tag(0)}} {
 			large := tags[0] + "large"
-			half := tags[0] + "half"
 			to := tags[1] + "to"
-			for _, key := range []string{large, large, half} {
-				if err := c.proxy.RPush(ctx, key, element, element, element).Err(); err != nil {
+			for range 2 {
+				if err := c.proxy.RPush(ctx, large, element, element, element).Err(); err != nil {
 					t.Fatal(err)
 				}
 			}
 			const caught = `redis.call('SET', KEYS[2], 1) redis.pcall('RENAME', KEYS[1], KEYS[2]) return 1`
-			const twice = `redis.call('COPY', KEYS[1], KEYS[2]) redis.call('COPY', KEYS[1], KEYS[2] .. 2)`
 			for _, args := range [][]any{
-				{"RENAME", large, to}, {"COPY", large, to}, {"EVAL", caught, 2, large, to}, {"EVAL", twice, 2, half, to},
+				{"RENAME", large, to}, {"COPY", large, to}, {"EVAL", caught, 2, large, to},
 			} {
 				err := c.proxy.Do(ctx, args...).Err()
 				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to change its partition") {

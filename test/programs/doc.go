@@ -32,7 +32,10 @@
 // with a replica and Sentinel: with the same killing (redis), and when the next node is only killed
 // after the replica has all data again (redis-calm).
 //
-// make programs ends with the test in growth_test.go: clients keep their connections to one node while
+// make programs-backlog, a part of make programs, gives five queues 200,000 jobs of 1.5 kB each, on Redis,
+// one node and three. Each library then runs its own bulk operations while its workers are active.
+//
+// make programs also runs the test in growth_test.go: clients keep their connections to one node while
 // it grows to five. make programs ARGS="--growth --rate 5s" compares BullMQ's rate on a default
 // cluster, also after growth, with that on one partition.
 //

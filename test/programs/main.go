@@ -16,7 +16,9 @@ import (
 )
 
 func main() {
-	children := map[string]func(name, addr string){goProgram: golang.Run, goQueue: golang.Queue}
+	children := map[string]func(name, addr string){
+		goProgram: golang.Run, goQueue: golang.Queue, goBacklog: golang.Backlog,
+	}
 	if len(os.Args) == 3 && children[os.Args[1]] != nil {
 		children[os.Args[1]](os.Args[2], os.Getenv("REDIS_HOST")+":"+os.Getenv("REDIS_PORT"))
 		return
@@ -36,7 +38,8 @@ func main() {
 		"with --addr: print the jobs per second that the named queue runs in this time, instead of the programs")
 	flag.BoolVar(&o.growth, "growth", false,
 		"with --rate: compare the rates of bullmq on clusters that grow, instead of the programs")
-	flag.StringVar(&o.redis, "redis", "", "with --failover: a redis-server, to do the same with")
+	flag.IntVar(&o.backlog, "backlog", 0, "run the bulk operations of queues with so many jobs, instead of the programs")
+	flag.StringVar(&o.redis, "redis", "", "with --failover or --backlog: a redis-server, to do the same with")
 	flag.Parse()
 	o.names = flag.Args()
 	logging.Disable() // go-redis reports each connection that it cannot open
@@ -60,6 +63,7 @@ type options struct {
 	updateDocs        bool
 	names             []string // empty: all programs
 	failover          time.Duration
+	backlog           int
 	redis             string
 	rate              time.Duration
 }
@@ -72,6 +76,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.failover > 0 {
 		return failover(ctx, o)
+	}
+	if o.backlog > 0 {
+		return withServers(ctx, o, func(servers ...*server) error { return runBacklogs(ctx, o, servers) })
 	}
 	if o.growth {
 		return compareQueueRates(ctx, o)

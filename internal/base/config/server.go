@@ -95,10 +95,11 @@ type Server struct {
 	FrameTimeout             time.Duration
 	WriteTimeout             time.Duration
 	IdleTimeout              time.Duration // 0: never
-	BusyAfter                int           // ms; 0: never
-	SlowAfter                int           // µs; -1: never
-	SlowKept                 int           // commands
-	LargeRequestBytes        int           // -1: never
+	BulkTimeout              time.Duration
+	BusyAfter                int // ms; 0: never
+	SlowAfter                int // µs; -1: never
+	SlowKept                 int // commands
+	LargeRequestBytes        int // -1: never
 	LargeRequestsKept        int
 	LargeReplyBytes          int // -1: never
 	LargeRepliesKept         int
@@ -191,6 +192,7 @@ func Default() Server {
 		MaxPipelineBytes: 64 << 20,
 		OutputLimit:      256 << 20,
 		BufferLimit:      defaultBufferLimit,
+		BulkTimeout:      time.Minute,
 		WorkLimit:        50_000_000,
 		HandshakeTimeout: 5 * time.Second,
 		FrameTimeout:     30 * time.Second,

@@ -53,12 +53,13 @@ func listenSettings(c *Server) []*Setting {
 			value: stringValue{&c.RedisClusterAddr, "host:port"},
 		},
 		{
-			Name: "proxy-timeout", Example: "30s",
+			Name: "proxy-timeout", Example: "30s", Runtime: true,
 			Help: "timeout for a request that this node forwards to another one, including retries",
 			Detail: "After a timeout, the outcome of a write is unknown. An election takes up to two seconds. " +
 				"The time behind earlier requests that make progress does not count. " +
 				"It also limits the wait for a leader on this node that makes no progress. " +
-				"Raise the setting if a single script or command runs for seconds.",
+				"Raise the setting if a single script or command runs for seconds. " +
+				"A lower value, and the wait for a leader on this node, take full effect only after a restart.",
 			value: durationValue(&c.ProxyTimeout, 10*time.Millisecond, 10*time.Minute),
 		},
 		{
@@ -425,6 +426,13 @@ func limitSettings(c *Server) []*Setting {
 			Detail: "Above it, a command fails and changes nothing. A union of 30 sets with a million members " +
 				"each visits 30 million, and other writes to the partition wait meanwhile.",
 			value: intValue(&c.WorkLimit, 1000, math.MaxInt32),
+		},
+		{
+			Name: "bulk-timeout", Example: "5m", Runtime: true,
+			Help: "the most extra time for a script or transaction that works through much data",
+			Detail: "It earns about a second for each MiB that it uses, in addition to `proxy-timeout` and to " +
+				"the five seconds for which other writes to its keys wait.",
+			value: durationValue(&c.BulkTimeout, 0, 10*time.Minute),
 		},
 		{
 			Name: "handshake-timeout", Example: "10s", Runtime: true,

@@ -10,7 +10,7 @@
 //
 // The headroom is the part of the budget that the data may not use. All other consumers share it, and the part
 // that the data has not used yet. The [Level] says how much is left. Each consumer reacts by itself: the package frees
-// only Go's garbage, and none of its methods waits. So it cannot block a heartbeat or a committed entry.
+// only Go's garbage, and only Refresh waits. So it cannot block a heartbeat or a committed entry.
 //
 // A nil *Budget, or one without a container, always has room. The simulator and embedded nodes use nil.
 //

@@ -77,6 +77,7 @@ type batchState struct {
 	timeLimit time.Duration
 	// leftLane is set if the first job is slow, and another goroutine serves the lane meanwhile.
 	leftLane bool
+	isBulk   bool // the batch counts in Runner.bulkJobs
 
 	running      int           // the index of the running job in taken
 	jobBegan     time.Time     // when that job began
@@ -200,9 +201,11 @@ func (b *batch) attemptAndCommit() error {
 	case errors.Is(err, errConflict):
 		if n == 1 && tookLong { // the next attempt would delay the other jobs just as much
 			b.leaveLane()
+			b.extraTime() // decides whether it is a bulk job
 		}
 		return b.committer.resolveConflict(err)
-	case isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge):
+	case request.LacksBuffers(err),
+		isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge):
 		// A leader has refused the commit for its size, or for the state of the leader.
 		return b.halve(err)
 	}
@@ -238,7 +241,7 @@ func (b *batch) countConflict() (conflicts int, err error) {
 		j.conflicts++
 		conflicts = max(conflicts, j.conflicts)
 	}
-	if conflicts >= maxConflicts {
+	if conflicts >= maxConflicts || (b.isBulk && conflicts >= maxBulkConflicts) {
 		return 0, errTooManyConflicts
 	}
 	return conflicts, nil
@@ -343,6 +346,8 @@ func (b *batch) runJob(j *job) error {
 	j.w.Buf = j.w.Buf[:0]
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	ws.jobState = jobState{}
+	ws.memory.received = 0
+	ws.memory.ofReader = !ws.userMayWrite()
 	ws.applier.SetCheckpoint(b)
 	b.jobBegan = time.Now()
 	b.waitedBefore = b.cluster.Waited
@@ -384,6 +389,7 @@ func (b *batch) runRequest() error { return b.ws.runRequest() }
 func (b *batch) release() {
 	b.releaseKeys()
 	b.releasePartitions()
+	b.endBulk()
 	b.reset()
 	b.batchState = batchState{}
 	b.ws.job = nil

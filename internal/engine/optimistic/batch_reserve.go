@@ -15,7 +15,7 @@ import (
 // lane and waits there. The error is errPostponed then.
 func (b *batch) reserveUsedKeys(p *partition.Partition) error {
 	b.releaseKeys()
-	b.keys = &reserve.Keys{Names: make(map[string]bool, len(b.used)), Partition: p}
+	b.keys = &reserve.Keys{Names: make(map[string]bool, len(b.used)), Partition: p, Extra: b.extraTime()}
 	for i := range b.used {
 		b.keys.Names[b.used[i].key] = true
 	}

@@ -68,6 +68,7 @@ func (b *batch) leaveLane() {
 		return
 	}
 	b.leftLane = true
+	b.budget.refreshes = maxRefreshes
 	b.taken[0].slow = true
 	b.runner.lanes.handOver(b.lane, b.taken)
 	b.taken = b.taken[:1:1]
@@ -94,6 +95,7 @@ func (b *batch) whyStop() error {
 func (b *batch) endCommand(reply []byte) {
 	if len(b.used) > 0 {
 		b.ws.memory.noteValue(len(reply))
+		b.ws.memory.received += len(reply)
 	}
 }
 
@@ -130,6 +132,7 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	m.control = control
 	m.before = m.bytes
 	m.largest = 0
+	m.received = b.ws.job.request.Size()
 	defer func() { m.control = nil }()
 	for _, arg := range in.Args {
 		m.noteValue(len(arg))

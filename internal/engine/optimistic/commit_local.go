@@ -48,28 +48,34 @@ func (s *localSource) refuseOverReplyBudget() (refused bool) {
 	return refused
 }
 
-// parts returns the entries of the jobs, without their sinks. The partitions in always get one even if no job has
-// used them. There must be at least one entry.
-func (s *localSource) parts(always []*partition.Partition) []partition.Part {
-	parts := s.entries(always, true)
+// passWriteLock completes the entries of the jobs before each submission. There must be at least one.
+func (s *localSource) passWriteLock(parts []partition.Part) {
 	// The entries need the write lock of a reservation to pass it. Unless a job has listed keys, the checks alone
 	// are enough, so a reservation that has become useless is dropped.
 	if p := s.partitions; p != nil && !s.listed && (!p.Covers(parts[0].Partition) || !p.Valid()) {
 		s.releasePartitions()
 	}
-	for i := 0; s.partitions != nil && i < len(parts); i++ {
-		parts[i].WriteLock = s.partitions.WriteLock
+	for i := range parts {
+		parts[i].WriteLock = nil
+		if s.partitions != nil {
+			parts[i].WriteLock = s.partitions.WriteLock
+		}
 	}
-	return parts
 }
 
 // submit completes write with the parts of the jobs, and passes it to the log. It tries again while the log is busy.
-// done gets the outcome of an entry that Raft applies later. It is nil if the caller cannot wait for that.
+// done gets the outcome of an entry that Raft applies later, and submit waits for that. It is nil on a single node.
 func (s *localSource) submit(write dataset.Submission, always []*partition.Partition, done chan error) error {
 	e := s.runner
+	parts, release, err := s.finalEntries(always, true)
+	if err != nil {
+		return err
+	}
+	defer release()
+	write.Parts = parts
 	for {
 		write.Now = e.Node.Now()
-		write.Parts = s.parts(always)
+		s.passWriteLock(parts)
 		s.outcomes = make([]commitOutcome, len(write.Parts))
 		for i := range write.Parts {
 			s.outcomes[i] = commitOutcome{partition: write.Parts[i].Partition, done: done}
@@ -78,6 +84,10 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 		position, err := e.Commit(&write)
 		s.position = max(s.position, position)
 		switch {
+		case err == nil && done != nil:
+			parts[0].Entry = nil // Raft has its own copy
+			parts[0].Partition.CountJobs(len(s.jobs))
+			return <-done // the node always answers, even when it stops
 		case errors.Is(err, partition.ErrCheckFailed):
 			return errConflict
 		case !errors.Is(err, wal.ErrBusy) || e.Ctx.Err() != nil:
@@ -143,6 +153,8 @@ func (s *localSource) reserveAfter(conflict error, only *partition.Partition) er
 	}
 	conflicts, err := s.countConflict()
 	switch {
+	case err == nil && s.isBulk:
+		err = s.reserveUsedKeys(only)
 	case conflicts >= reservePartitionsAfter:
 		s.releaseKeys()
 		s.running = len(s.jobs) - 1

@@ -113,12 +113,7 @@ func (c *partitionCommitter) needsEntry() bool {
 
 // writeEntry proposes the entry of the jobs, and waits until it is applied.
 func (c *partitionCommitter) writeEntry() error {
-	done := make(chan error, 1)
-	if err := c.submit(dataset.Submission{}, []*partition.Partition{c.partition}, done); err != nil {
-		return err
-	}
-	c.partition.CountJobs(len(c.jobs))
-	return <-done // the node always answers, even when it stops
+	return c.submit(dataset.Submission{}, []*partition.Partition{c.partition}, make(chan error, 1))
 }
 
 // confirmReads ends jobs that need no log entry.

@@ -1,11 +1,8 @@
 package optimistic
 
 import (
-	"errors"
-
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // standaloneCommitter commits the jobs of a standaloneSource. It writes one entry for each used partition. The
@@ -29,12 +26,7 @@ func (c *standaloneCommitter) commit(again bool) error {
 		return errRunAgain
 	}
 	needsEntry := c.ws.writes > 0 || c.storesReplies()
-	err := c.commitJobs(needsEntry, c.writeEntries, c.confirmReads)
-	if errors.Is(err, wal.ErrTooLarge) && len(c.jobs) == 1 && c.jobs[0].hasEffects {
-		c.jobs[0].hasEffects = false // the reply may be what exceeds a record, so try once without storing it
-		return c.commitJobs(needsEntry, c.writeEntries, c.confirmReads)
-	}
-	return err
+	return c.commitJobs(needsEntry, c.writeEntries, c.confirmReads)
 }
 
 // writeEntries writes the entries of the jobs, and applies them.

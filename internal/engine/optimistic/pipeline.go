@@ -222,7 +222,7 @@ func (p *pipeline) propose(c *partitionCommitter) bool {
 	if before := p.dependency(); before != nil {
 		b.checkGuardKey(before.guardKey, before.index.Load())
 	}
-	s := dataset.Submission{Now: p.runner.Node.Now(), Parts: c.parts([]*partition.Partition{c.partition})}
+	s := dataset.Submission{Now: p.runner.Node.Now(), Parts: c.entries([]*partition.Partition{c.partition}, true)}
 	s.Parts[0].Sink = f
 	if _, err := p.runner.Commit(&s); err != nil {
 		return false

@@ -201,3 +201,25 @@ func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
 		other.next()
 	})
 }
+
+func TestJob_KeepsItsReservationLongerForMuchData(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		enginetest.Write(t, f.Dataset, "SET k 1")
+		enginetest.Write(t, f.Dataset, "SETRANGE backlog 4000000 x")
+		rival := f.client.Request("INCR k")
+		f.onPing = func() {
+			time.Sleep(7 * time.Second)
+			if !f.Reserves(rival) {
+				enginetest.Write(t, f.Dataset, "INCR k")
+			}
+		}
+		f.start(t, f.eval("redis.call('GET', 'backlog') "+double, "k"))
+		if got := f.next(); got[0] != ':' {
+			t.Errorf("the bulk job returned %q, want a number", got)
+		}
+		f.start(t, f.eval("redis.call('STRLEN', 'backlog') "+double, "k"))
+		if got := f.next(); !strings.Contains(got, "nothing was written") {
+			t.Errorf("a job that is merely slow returned %q, want the end of its reservation", got)
+		}
+	})
+}

@@ -29,9 +29,11 @@ const (
 var (
 	errAbandoned = errors.New("the client has left")
 	errTooLate   = errors.New("the script or transaction was ended without a write, " +
-		"because its time was up (proxy-timeout of a node, request-timeout of a router, or the client's deadline)")
+		"because its time was up (proxy-timeout of a node, request-timeout of a router, or the client's deadline; " +
+		"work on much data gets up to bulk-timeout more)")
 	errTooSlow = errors.New("the script or transaction was ended without a write, " +
-		"because it ran for too long while other requests waited for it")
+		"because it ran for too long while other requests waited for it " +
+		"(work on much data gets up to bulk-timeout more)")
 )
 
 // SetTimeouts changes how long a script may keep other requests waiting, and how long a reservation
@@ -51,7 +53,8 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	if client.Closed.Load() || j.conn.gone.Load() {
 		return errAbandoned
 	}
-	took := now.Sub(since)
+	took := now.Sub(since) - b.extraTime()
+	b.waiveDeadline()
 	pastDeadline := !j.deadline.IsZero() && now.After(j.deadline)
 	if pastDeadline || (j.timeLimit > 0 && took > j.timeLimit) {
 		return errTooLate

@@ -114,15 +114,19 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 	if err := ws.charge(bytes); err != nil {
 		return err
 	}
-	before := s.tableSize.Used()
 	s.dropCopy(key)
 	err := load()
 	if err != nil {
 		s.dropCopy(key)
 	}
 	s.copied += int64(bytes)
-	ws.memory.copies += int(s.tableSize.Used() - before)
-	return err
+	ws.memory.bytes -= bytes // the table knows the real size now
+	_, refusal := s.chargeTable()
+	if refusal != nil {
+		ws.writes++ // no other job may use these copies
+		s.dropCopy(key)
+	}
+	return cmp.Or(err, refusal)
 }
 
 func keysOf(cmd request.Command) [][]byte { return slices.Collect(cmd.Keys) }
@@ -135,6 +139,7 @@ func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 		return ws.runRead(w, cmd)
 	}
 	c := &remote.Command{Args: cmd.Args, Proto: w.Proto, InScript: ws.inScript, Now: ws.now, Limits: ws.call.Limits}
+	c.Limits.Reply = min(c.Limits.Reply, s.runner.ReadLimits().Reply) // the leader does not charge the reply
 	outcome, err := s.Execute(c, keysOf(cmd), 0)
 	switch {
 	case err != nil:

@@ -1,10 +1,14 @@
 package optimistic
 
 import (
+	"math"
+
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
@@ -13,44 +17,57 @@ const (
 	// memory limit is raised by that many times its largest value, so that a script can use every value that the
 	// server stores.
 	valueCopies = 5
-	// maxWorkspaceBytes limits the copies, writes and replies of a batch of jobs.
-	maxWorkspaceBytes = 256 << 20
+	// luaExpansion is how much larger short strings are in a Lua table than in a reply.
+	luaExpansion = 16
+	// maxReaderBytes limits the copies and replies of a user who may only read. Other jobs may borrow all
+	// memory that their budget has.
+	maxReaderBytes = 256 << 20
 	// chargeStep is the unit in which jobs charge buffer-limit. The first unit is free, so that small jobs still
 	// work when buffer-limit is used up.
 	chargeStep = 128 << 10
 	// usedKeyBytes is the memory of a used key without its name. messageBytes is that of a message without its
 	// channel and payload.
-	usedKeyBytes = 192
+	usedKeyBytes = 160
 	messageBytes = 96
 )
 
-var errWorkspaceFull = resp.Err("the values that the script uses and writes exceed 256 MiB")
+var errWorkspaceFull = resp.Err("the values that a read-only user's script or transaction uses exceed 256 MiB")
 
 // jobMemory counts the memory of a workspace and of its running script, in bytes.
 type jobMemory struct {
 	script.Budget // pays for that memory
 	runner        *Runner
-	bytes         int // the sum of copies, keys, writes, messages and replies
-	earlier       int // the bytes of the batches in flight
-	charged       int // what Budget has granted for bytes and earlier
-	copies        int // the size of the table of copies that bytes includes
-	grown         int // the part of copies that writes have added
-	borrowed      int // the part of bytes that only the running command uses
+	bytes         int  // the sum of copies, keys, writes, messages and replies
+	earlier       int  // the bytes of the batches in flight
+	charged       int  // what Budget has granted for bytes and earlier
+	copies        int  // the largest size of the table of copies so far, which bytes includes
+	grown         int  // the part of copies that writes have added
+	borrowed      int  // the part of bytes that only the running command uses
+	ofReader      bool // the user of the running job may only read
 
 	// These fields belong to the running script.
-	control *script.Control // is nil if no script is running
-	before  int             // the value of bytes at its start
-	largest int             // the size of the largest value among its arguments, copies and replies
+	control  *script.Control // is nil if no script is running
+	before   int             // the value of bytes at its start
+	largest  int             // the size of the largest value among its arguments, copies and replies
+	received int             // the size of its arguments and of the replies to its commands
 }
 
 // bufferBudget is the script.Budget of a batch. It charges the setting buffer-limit.
 type bufferBudget struct {
 	runner  *Runner
 	account budget.Account
+	// refreshes is how often Take may still wait for a garbage collection before it refuses.
+	refreshes int
 }
 
 // Take implements script.Budget. It may close other clients to get the memory.
-func (b *bufferBudget) Take(n int) error { return b.runner.Host.TakeBuffers(&b.account, n) }
+func (b *bufferBudget) Take(n int) error {
+	if b.refreshes > 0 && b.runner.Buffers.Shortfall(n) > 0 && b.account.Held()+int64(n) > largeCommitBytes {
+		b.refreshes--
+		b.runner.Memory.Budget().Refresh()
+	}
+	return b.runner.Host.TakeBuffers(&b.account, n)
+}
 
 // TakeSpare implements script.Budget.
 func (b *bufferBudget) TakeSpare(n int) bool {
@@ -66,7 +83,15 @@ type jobAccount struct{ ws *workspace }
 
 // Take also counts the bytes as work, because a few elements can make a reply of any size.
 func (a jobAccount) Take(n int) bool {
-	return a.ws.supervisor.MayContinue(command.StepsOf(n)) && a.ws.memory.Take(n) == nil
+	ws := a.ws
+	if !ws.supervisor.MayContinue(command.StepsOf(n)) {
+		return false
+	}
+	err := ws.memory.Take(n)
+	if err != nil && ws.inScript { // the error of a single command would leave the script half done
+		_ = ws.supervisor.abort(err)
+	}
+	return err == nil
 }
 
 func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
@@ -90,15 +115,22 @@ func (m *jobMemory) noteValue(n int) {
 	}
 }
 
-// outsideLua returns the memory that the running script uses in the workspace: see script.Input.Elsewhere.
-func (m *jobMemory) outsideLua() int { return m.bytes - m.before - valueCopies*m.largest }
+// outsideLua is script.Input.Elsewhere. For a user who may write, the limit of the Lua values grows with the data
+// that the script has received. So it stops only a script that makes up values.
+func (m *jobMemory) outsideLua() int {
+	if m.ofReader {
+		return m.bytes - m.before - valueCopies*m.largest
+	}
+	return -luaExpansion * min(m.received, math.MaxInt/2/luaExpansion)
+}
 
 // add counts n more bytes, or returns the error of the limit that they would exceed.
 func (m *jobMemory) add(n int) error {
 	switch {
+	case !m.ofReader:
 	case m.control != nil && m.outsideLua()+n > script.DefaultMaxMemory:
 		return script.ErrMemory
-	case m.bytes+n > maxWorkspaceBytes:
+	case m.bytes+n > maxReaderBytes:
 		return errWorkspaceFull
 	}
 	if missing := (m.earlier+m.bytes+n)/chargeStep*chargeStep - m.charged; missing > 0 {
@@ -119,7 +151,7 @@ func (ws *workspace) charge(n int) error {
 		return nil
 	}
 	largeMove := ws.movesValue && n >= remote.LargeMoveBytes
-	if largeMove && (err == errWorkspaceFull || err == script.ErrMemory) {
+	if largeMove && dataset.StatusOf(err) == wire.TooLarge {
 		err = remote.ErrValueTooLarge
 	}
 	return ws.supervisor.abort(err)

@@ -70,12 +70,13 @@ type View struct {
 	remoteKeys map[string]*remoteKey
 	client     *Client
 	timeout    time.Duration
+	extra      time.Duration // the part of timeout that Extend has added
 	partitions map[int]*partitionState
 	fetched    map[string]*fetchedValue // see Prefetch
 	hasStalls  bool
 
 	owner            uint64    // names the View's reservations at the leaders
-	slowSince        time.Time // when a slow job has got its reservation, or zero
+	slowSince        time.Time // when a slow job has got its reservation, plus LockRequest.Extra; or zero
 	brief            bool      // reserve.Brief applies to that reservation
 	releaseSemaphore func()    // is nil unless limitSemaphore has set it
 	movedBytes       int       // the size of the entries that Move has returned
@@ -118,6 +119,20 @@ func (v *View) Begin() {
 	v.End()
 	v.Slots = v.client.data.Slots.Load()
 	v.timeout = v.client.timeout()
+}
+
+// Extend lets the attempt of a job with this much extra time wait longer for other nodes. Its requests are large,
+// and another attempt would cost seconds. It also waits for local replicas that lag, because the alternative is a
+// round trip for each key.
+func (v *View) Extend(extraTime time.Duration) {
+	extra := min(extraTime/16, MaxDelay)
+	if v.extra == 0 && extra > 0 {
+		for _, s := range v.partitions {
+			s.opened = s.local
+		}
+	}
+	v.timeout += extra - v.extra
+	v.extra = extra
 }
 
 // End ends an attempt, and its reservations.
@@ -239,7 +254,7 @@ func (v *View) catchUp(p *partition.Partition) bool {
 	if p.Complete() >= lowWatermark {
 		return true
 	}
-	if time.Now().UnixNano() < r.laggingUntil.Load() {
+	if v.extra == 0 && time.Now().UnixNano() < r.laggingUntil.Load() {
 		return false
 	}
 	ctx, end := v.beginWait(v.timeout)

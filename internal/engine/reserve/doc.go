@@ -10,6 +10,6 @@
 // entry still decide whether the job commits. A reservation of partitions also protects a job that lists keys,
 // because no version shows that a key was created.
 //
-// Reservations are in the memory of a partition's leader, and end after five seconds at the latest. A reservation
+// Reservations are in the memory of a partition's leader, and end after five seconds plus Keys.Extra. A reservation
 // of partitions also delays writes to unrelated keys, so it ends within 200 ms of the first write that waits.
 package reserve

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// Longest is how long any reservation may last.
+	// Longest is how long a reservation may last, without Keys.Extra.
 	Longest = 5 * time.Second
 	// Brief replaces Longest for whole partitions, as soon as a write waits. It also applies to the keys of a
 	// user who may only read.
@@ -23,7 +23,8 @@ const (
 // ErrTooLong is the error of a job whose reservation has expired. Never change it.
 var ErrTooLong = resp.Errf(
 	"nothing was written: other writes wait for a script or transaction that lists keys or that meets "+
-		"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read)",
+		"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read); "+
+		"work on much data gets up to bulk-timeout more",
 	Longest, Brief)
 
 // Table has the reservations of one node. It is safe for concurrent use.
@@ -55,6 +56,7 @@ func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
 type Keys struct {
 	Names     map[string]bool      // never changes after Add
 	Partition *partition.Partition // has the keys; nil on a single node, and across partitions
+	Extra     time.Duration        // is added to Longest
 
 	table *Table
 	since time.Time   // when it was granted; guarded by Table.mu
@@ -173,7 +175,7 @@ func (t *Table) tryToGrant(i int) (granted bool) {
 		return false
 	}
 	k.since = time.Now()
-	k.timer = time.AfterFunc(time.Duration(t.longest.Load()), func() {
+	k.timer = time.AfterFunc(time.Duration(t.longest.Load())+k.Extra, func() {
 		k.expired.Store(true)
 		k.Release()
 	})

@@ -106,7 +106,8 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 	case errors.Is(err, wal.ErrNoSpace):
 		return wire.NoSpace, "no disk space for the log; reads work, and writes work again when there is space", true
 	case errors.Is(err, wal.ErrTooLarge):
-		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it", true
+		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it, " +
+			"or restart with a higher log-segment-bytes (a record has half of it, up to 1 GiB)", true
 	case errors.Is(err, wal.ErrClosed):
 		return wire.ShuttingDown, "the server is shutting down", true
 	case errors.Is(err, memory.ErrLimit):

@@ -86,9 +86,12 @@ func (l *Log) DurabilityName() string {
 
 // append appends the records in one batch. Those of an internal entry may use the space that the log keeps in
 // reserve.
-func (l *Log) append(internal bool, records ...*wal.Record) (pos uint64, err error) {
-	if internal {
+func (l *Log) append(first *Part, records ...*wal.Record) (pos uint64, err error) {
+	switch {
+	case first.Internal:
 		return l.wal.AppendReserved(records...)
+	case first.Large:
+		return l.wal.AppendLarge(records...)
 	}
 	return l.wal.Append(records...)
 }

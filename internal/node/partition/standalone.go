@@ -74,7 +74,7 @@ func (w standaloneWriter) write(part *Part, now int64) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
 	if w.Log.wal != nil {
-		pos, err = w.Log.append(part.Internal, &p.rec)
+		pos, err = w.Log.append(part, &p.rec)
 		p.rec.Payload = nil // the payload belongs to the caller and may be large
 		if err != nil {
 			return 0, err
@@ -140,7 +140,7 @@ func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 	}
 	log := w.Log
 	if log.wal != nil {
-		pos, err = log.append(parts[0].Internal, records...)
+		pos, err = log.append(&parts[0], records...)
 	}
 	for i, record := range records {
 		record.Payload = nil              // the payload belongs to the caller and may be large

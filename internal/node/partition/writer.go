@@ -52,4 +52,6 @@ type Part struct {
 	// Internal marks an entry of the node itself, such as an eviction. It may use the log's reserve, because it
 	// helps to free space, and it does not wait for a WriteLock.
 	Internal bool
+	// Large lets a write to a standalone node exceed Config.MaxRecordBytes. The caller has reserved its memory.
+	Large bool
 }

@@ -39,6 +39,7 @@ const (
 	CallForget          = 20 // remove deleted values from the node's files
 	CallHash            = 21 // the hash of a replica at a log index
 	CallSnapshotRoom    = 26 // does the node have memory for a snapshot?
+	CallEntryMemory     = 29 // reserve memory for large entries, or release it
 )
 
 // The cluster version of each kind that is newer than version 1. Read only.
@@ -47,7 +48,9 @@ var (
 		FrameStarts: clusterversion.V2, FrameUnreachable: clusterversion.V2, FrameBrokenLink: clusterversion.V2,
 		FrameProbe: clusterversion.V3, FrameProof: clusterversion.V3,
 	}
-	newerCalls = [256]clusterversion.Version{CallHash: clusterversion.V2, CallSnapshotRoom: clusterversion.V3}
+	newerCalls = [256]clusterversion.Version{
+		CallHash: clusterversion.V2, CallSnapshotRoom: clusterversion.V3, CallEntryMemory: clusterversion.V3,
+	}
 )
 
 // Flags that a node reports about itself, as 16 bits.

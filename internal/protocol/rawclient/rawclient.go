@@ -2,6 +2,7 @@ package rawclient
 
 import (
 	"context"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -45,3 +46,29 @@ type Holder interface{ raw() API }
 
 // Of returns the internal side of a client.
 func Of(h Holder) API { return h.raw() }
+
+// PatientReceiver is a Receiver whose request may take longer than the client's timeout.
+type PatientReceiver interface {
+	// MaxWait returns how long the request may wait for a node that still answers other requests or a PING.
+	MaxWait() time.Duration
+}
+
+// Patience does for the attempts of Forward what PatientReceiver does for Send. No attempt starts after the
+// context's deadline, but one that has started may outlast it.
+type Patience struct {
+	Context context.Context // cancels such an attempt
+	Extra   time.Duration
+}
+
+type patienceKey struct{}
+
+// WithPatience returns a context for Forward. ctx must have a deadline.
+func WithPatience(ctx context.Context, p Patience) context.Context {
+	return context.WithValue(ctx, patienceKey{}, p)
+}
+
+// PatienceOf returns the argument of WithPatience.
+func PatienceOf(ctx context.Context) (p Patience, ok bool) {
+	p, ok = ctx.Value(patienceKey{}).(Patience)
+	return p, ok
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -115,6 +116,28 @@ func (p *partitionRequest) attempt() {
 	c.cluster.connected().Send(c.ctx, p.partition, c.clientLane, &p.req, &p.reply, p)
 }
 
+// MaxWait implements rawclient.PatientReceiver. The node decides how long a script may run.
+func (p *partitionRequest) MaxWait() time.Duration {
+	f := p.parent
+	timeout := f.conn.cluster.RequestTimeout()
+	isScript := func(c request.Command) bool { return c.Spec.IsScript() }
+	if f.program == nil || !slices.ContainsFunc(f.program.Commands, isScript) {
+		return timeout
+	}
+	const runs = 2 // the first one often ends with a conflict
+	return timeout + runs*f.conn.proxy.Live.Current().BulkTimeout
+}
+
+// renewDeadline gives a script time for retries if its node has let the attempt last far beyond the deadline.
+// Otherwise any change of a leader during a bulk job would end in an unknown outcome.
+func (p *partitionRequest) renewDeadline() {
+	f := p.parent
+	timeout := f.conn.cluster.RequestTimeout()
+	if wait := p.MaxWait(); wait > timeout && !f.deadline.IsZero() && time.Since(f.deadline) > timeout/2 {
+		f.deadline = f.deadline.Add(wait - timeout)
+	}
+}
+
 // Receive implements Receiver.
 func (p *partitionRequest) Receive(err error, retriable bool) {
 	p.err = err
@@ -141,6 +164,7 @@ func (p *partitionRequest) handleReturn() {
 	f.conn.cluster.sessions.release(&f.prevKey)
 	if !p.executed() {
 		p.recordFailure()
+		p.renewDeadline()
 	}
 	if f.prev == nil {
 		p.acceptOrRetry()
@@ -341,6 +365,9 @@ func (p *partitionRequest) send() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, f.deadline)
 		defer cancel()
+		if extra := p.MaxWait() - cluster.RequestTimeout(); extra > 0 && f.waiter == nil {
+			ctx = rawclient.WithPatience(ctx, rawclient.Patience{Context: f.conn.ctx, Extra: extra})
+		}
 	}
 	wasAtCoordinator := p.goesToCoordinator()
 	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)

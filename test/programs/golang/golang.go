@@ -41,14 +41,16 @@ var Programs = map[string]Program{
 }
 
 // Run runs a program, prints its steps, and exits with 1 if it fails.
-func Run(name, addr string) {
+func Run(name, addr string) { report(func() { Programs[name].Run(addr) }) }
+
+func report(program func()) {
 	defer func() {
 		if why := recover(); why != nil {
 			fmt.Printf("FAIL after %q: %v\n", lastStep, why)
 			os.Exit(1)
 		}
 	}()
-	Programs[name].Run(addr)
+	program()
 	fmt.Println("PASS")
 }
 

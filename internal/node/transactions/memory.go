@@ -1,0 +1,116 @@
+package transactions
+
+import (
+	"context"
+	"crypto/rand"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/syncmap"
+	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// A follower cannot refuse an entry. So before a job proposes large entries, it reserves their memory on the
+// nodes of all replicas.
+
+// memoryTimeout is how long a node gets to answer CallEntryMemory.
+const memoryTimeout = 2 * time.Second
+
+// MemoryReserver reserves the memory that a node needs to log and apply entries of some size in bytes.
+type MemoryReserver func(entryBytes int) (release func(), err error)
+
+// memoryRequest is the body of CallEntryMemory. The reply is the reason for a refusal, or "".
+type memoryRequest struct {
+	ID    string `json:"id"`
+	Bytes int    `json:"bytes"` // 0 ends the reservation
+}
+
+// entryMemory holds the reservations that other nodes have made on this one.
+type entryMemory struct {
+	reserve  atomic.Pointer[MemoryReserver]
+	releases syncmap.Map // memoryRequest.ID → func()
+}
+
+// SetMemoryReserver sets the receiver of other nodes' calls of ReserveMemory.
+func (m *Manager) SetMemoryReserver(r MemoryReserver) { m.memory.reserve.Store(&r) }
+
+func (e *entryMemory) handle(_ context.Context, r *memoryRequest) (refusal any, err error) {
+	e.release(r.ID)
+	reserve := e.reserve.Load()
+	if r.Bytes <= 0 || reserve == nil {
+		return "", nil
+	}
+	release, err := (*reserve)(r.Bytes)
+	if err != nil {
+		return WireError(err).Text, nil
+	}
+	e.releases.Store(r.ID, release)
+	time.AfterFunc(memoryTimeout+exchange.TravelTime(r.Bytes), func() { e.release(r.ID) }) // the caller may die
+	return "", nil
+}
+
+func (e *entryMemory) release(id string) {
+	if release, ok := e.releases.LoadAndDelete(id); ok {
+		release.(func())()
+	}
+}
+
+// ReserveMemory reserves memory for the parts on all other nodes with their replicas. A node that does not answer,
+// or is too old for the call, cannot stop the write. Call release after the commit, and also after an error.
+func (m *Manager) ReserveMemory(ctx context.Context, parts []partition.Part) (release func(), err error) {
+	shares := map[ring.NodeID]int{}
+	for _, part := range parts {
+		for node := range m.nodesOf(part.Partition) {
+			shares[node] += len(part.Entry)
+		}
+	}
+	id := rand.Text()
+	return func() {
+		for node := range shares {
+			shares[node] = 0
+		}
+		_ = m.requestMemory(ctx, id, shares) // no node refuses that
+	}, m.requestMemory(ctx, id, shares)
+}
+
+// nodesOf returns the other nodes that have a replica of a partition, or are about to get one.
+func (m *Manager) nodesOf(p *partition.Partition) map[ring.NodeID]bool {
+	nodes := map[ring.NodeID]bool{}
+	for _, r := range p.Replicas() {
+		nodes[r.Node] = true
+	}
+	if view := m.Meta.View(); view != nil && p.Number < len(view.Placements) {
+		for _, r := range view.Placements[p.Number].Target {
+			nodes[r.Node] = true
+		}
+	}
+	delete(nodes, m.Leaders.Self())
+	return nodes
+}
+
+// requestMemory calls the nodes in parallel, and returns one of their refusals.
+func (m *Manager) requestMemory(ctx context.Context, id string, shares map[ring.NodeID]int) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, memoryTimeout)
+	defer cancel()
+	var calls sync.WaitGroup
+	var first sync.Once
+	for node, bytes := range shares {
+		if m.Partitions.Peers.Silent(node) {
+			continue
+		}
+		calls.Go(func() {
+			var refusal string
+			_ = m.Network.CallJSON(ctx, node, peers.CallEntryMemory, memoryRequest{id, bytes}, &refusal)
+			if refusal != "" {
+				first.Do(func() { err = wire.Errorf(wire.TooLarge, "on the replica at %s, %s", m.addressOf(node), refusal) })
+			}
+		})
+	}
+	calls.Wait()
+	return err
+}

@@ -1,0 +1,71 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// A log record of these servers has 3 MiB.
+func TestBacklog_ACommitMayExceedALogRecordIfAllReplicasHaveTheMemory(t *testing.T) {
+	t.Parallel()
+	const fill = `redis.call('INCR', KEYS[1])
+		for i = 1, 8 do redis.call('RPUSH', KEYS[2], string.rep('x', 1e6)) end return 1`
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 2 })
+		c := resptest.Dial(t, cluster.Addrs()[0])
+		c.Want(1, "EVAL", fill, 2, "{a}n", "{a}queue")
+		c.Want(1, "EVAL", fill, 2, "{a}n", "{b}queue")
+		c.Want("+OK", "MULTI")
+		for range 5 {
+			c.Want("+QUEUED", "RPUSH {a}queue", strings.Repeat("x", 1e6))
+		}
+		c.Want(resptest.Contains(":13"), "EXEC")
+
+		for _, node := range cluster.Nodes() {
+			if alone := resptest.Dial(t, node.RedisClusterAddr()); strings.Contains(alone.Do("INCR {a}m"), "MOVED") {
+				alone.Want("+OK", "CONFIG SET output-limit 4MiB buffer-limit 16MiB")
+				break
+			}
+		}
+		c.Want("-ERR on the replica at...", "EVAL", fill, 2, "{a}n", "{a}queue")
+		c.Want(13, "LLEN {a}queue")
+	})
+}
+
+func TestBacklog_AScriptOnMuchDataOutlastsTheProxyTimeout(t *testing.T) {
+	t.Parallel()
+	// The padding makes the proxy compile the script on a worker.
+	source := "for i = 0, 7 do redis.call('GET', '{a}' .. i) end" + strings.Repeat(" ", 3000) + countingScript
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, withSlowKeys(t))
+		router := inprocess.StartRouter(t, cluster.Addrs())
+		run := func(c *resptest.Client) string {
+			key := newSlowKey("{a}")
+			time.AfterFunc(requestTimeout+time.Second, func() { close(key.release) })
+			c.Send("EVAL", source, 1, key.name)
+			return awaitReply(c)
+		}
+		c := resptest.Dial(t, cluster.Addrs()[0])
+		for i := range 8 {
+			c.Want(1_000_001, "SETRANGE", fmt.Sprint("{a}", i), 1_000_000, "x")
+		}
+		for _, addr := range slices.Concat(cluster.Addrs(), []string{router.Addr()}) {
+			resptest.Check(t, run(resptest.Dial(t, addr)), 1)
+		}
+		c.Want("+OK", "CONFIG SET bulk-timeout 1s")
+		resptest.Check(t, run(c), resptest.Contains("bulk-timeout"))
+		c.Want("+OK", "CONFIG SET proxy-timeout 10s")
+		resptest.Check(t, run(c), 1)
+	})
+}

@@ -1,0 +1,43 @@
+//go:build linux && memory
+
+package memory
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// moveDueJobs has the shape of the script that Laravel runs before each pop.
+const moveDueJobs = `local due = redis.call('ZRANGE', KEYS[1], 0, -1)
+redis.call('ZREMRANGEBYRANK', KEYS[1], 0, #due - 1)
+for first = 1, #due, 100 do redis.call('RPUSH', KEYS[2], unpack(due, first, first + 99)) end
+return due`
+
+func TestFullContainer_MovesABacklogOrWritesNothing(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint("backlog-", nodes), func(t *testing.T) {
+			servers := clustertest.Start(t, clustertest.Options{
+				Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Prefix: inCgroups(t, 512*mib),
+			})
+			c := resptest.Dial(t, servers.Node(1).Addr)
+			c.Timeout = *patience
+			move := func(jobs int, want string) {
+				for first := 0; first < jobs; first += 500 {
+					var members []string
+					for i := range 500 {
+						members = append(members, "1", fmt.Sprintf("%01500d", first+i))
+					}
+					c.Want(500, "ZADD later", members)
+				}
+				c.Want(resptest.Contains(want), "EVAL", moveDueJobs, 2, "later", "ready")
+			}
+			move(20_000, "*20000")
+			move(60_000, "raise that limit")
+			c.Want(20_000, "LLEN ready")
+			c.Want(60_000, "ZCARD later")
+		})
+	}
+}

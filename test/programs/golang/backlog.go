@@ -1,0 +1,53 @@
+package golang
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hibiken/asynq"
+)
+
+// Backlog is Run for the bulk operations of asynq on a number of tasks. Each operation is one script.
+func Backlog(tasks, addr string) { report(func() { asynqBacklog(must(strconv.Atoi(tasks)), addr) }) }
+
+func asynqBacklog(tasks int, addr string) {
+	const producers = 100
+	server := asynq.RedisClientOpt{Addr: addr, PoolSize: producers, ReadTimeout: 2 * time.Minute}
+	queue := asynq.NewClient(server)
+	task := asynq.NewTask("mail", make([]byte, 1500))
+	var running sync.WaitGroup
+	for first := range producers {
+		running.Go(func() {
+			for i := first; i < tasks; i += producers {
+				must(queue.Enqueue(task, asynq.ProcessIn(time.Hour)))
+			}
+		})
+	}
+	running.Wait()
+
+	var ran atomic.Int64
+	worker := asynq.NewServer(server, asynq.Config{Concurrency: 2, LogLevel: asynq.ErrorLevel})
+	check(worker.Start(asynq.HandlerFunc(func(context.Context, *asynq.Task) error {
+		ran.Add(1)
+		time.Sleep(50 * time.Millisecond)
+		return nil
+	})))
+	awaitTasks := func(n int) {
+		for ran.Load() < int64(n) {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	inspector := asynq.NewInspector(server)
+	equal("run all", must(inspector.RunAllScheduledTasks("default")), tasks)
+	awaitTasks(1)
+	deleted := must(inspector.DeleteAllPendingTasks("default"))
+	equal("delete all", deleted > tasks/2, true)
+	must(queue.Enqueue(task))
+	awaitTasks(tasks - deleted + 1)
+	worker.Shutdown()
+	info := must(inspector.GetQueueInfo("default"))
+	equal("statistics", []int{info.Processed, info.Failed, info.Size}, []int{tasks - deleted + 1, 0, 0})
+}
