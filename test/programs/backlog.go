@@ -54,7 +54,10 @@ func runBacklogs(ctx context.Context, o options, servers []*server) error {
 			return err
 		}
 		defer os.RemoveAll(redis.Dir)
-		redis.Command = []string{o.redis, "--bind", "127.0.0.1", "--port", fmt.Sprint(redis.Port), "--save", ""}
+		redis.Command = []string{
+			o.redis, "--bind", "127.0.0.1", "--port", fmt.Sprint(redis.Port), "--save", "",
+			"--busy-reply-threshold", "600000", // on a busy machine, the workers would get BUSY
+		}
 		if err := redis.Start(ctx); err != nil {
 			return err
 		}
