@@ -23,7 +23,7 @@ func TestFullContainer_MovesABacklogOrWritesNothing(t *testing.T) {
 				Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Prefix: inCgroups(t, 512*mib),
 			})
 			c := resptest.Dial(t, servers.Node(1).Addr)
-			c.Timeout = *patience
+			c.Timeout = *stepTimeout
 			move := func(jobs int, want string) {
 				for first := 0; first < jobs; first += 500 {
 					var members []string
