@@ -20,7 +20,8 @@ type Options struct {
 	// CacheBytes returns the current limit on the memory of compiled scripts. Scripts that were not
 	// used for a long time are dropped first. Default: 64 MiB.
 	CacheBytes func() int
-	// CacheChanged is called with each change of that memory, in bytes. It may be nil.
+	// CacheChanged is called with each change of that memory, and of the memory of library
+	// instances, in bytes. It may be nil.
 	CacheChanged func(bytes int)
 	// Flushes returns a number that changes whenever the cache must be emptied. It is called for each
 	// lookup, and may be nil.
@@ -33,11 +34,12 @@ type Options struct {
 
 // Engine compiles and runs scripts. Its methods may be called by several goroutines concurrently.
 type Engine struct {
-	options    Options
-	natives    natives
-	cache      *cache
-	idle       []atomic.Pointer[machine] // nil: a free place
-	generation atomic.Uint64             // counts the calls of LibrariesChanged
+	options       Options
+	natives       natives
+	cache         *cache
+	idle          []atomic.Pointer[machine] // nil: a free place
+	generation    atomic.Uint64             // counts the calls of LibrariesChanged
+	instanceBytes atomic.Int64              // of all machines
 }
 
 // New returns an engine with an empty cache.
@@ -218,6 +220,7 @@ func (e *Engine) take() *machine {
 	}
 	vm := newVM(e.options, e.natives)
 	vm.instances.room = max(idleBytes, e.options.CacheBytes()/4/len(e.idle))
+	vm.instances.engine = e
 	vm.generation = e.generation.Load()
 	return vm
 }
@@ -225,6 +228,7 @@ func (e *Engine) take() *machine {
 // release keeps a machine for the next run, unless it is broken or outdated, or enough are idle.
 func (e *Engine) release(vm *machine) {
 	if vm.broken || vm.generation != e.generation.Load() {
+		vm.instances.drop()
 		return
 	}
 	for i := range e.idle {
@@ -232,4 +236,5 @@ func (e *Engine) release(vm *machine) {
 			return
 		}
 	}
+	vm.instances.drop()
 }

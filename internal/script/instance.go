@@ -25,7 +25,9 @@ type instance struct {
 // instances are the libraries that a machine keeps.
 type instances struct {
 	byCode  map[*chunk]*instance
-	room    int        // bytes for further instances
+	engine  *Engine
+	bytes   int        // of byCode
+	room    int        // the limit of bytes
 	current *instance  // of the running function; nil: none
 	frozen  lua.LValue // the metatable of all frozen tables
 }
@@ -44,7 +46,7 @@ func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 	if all.current != nil {
 		return all.current.callbacks[s.function], nil
 	}
-	keep := s.instanceBytes <= all.room
+	keep := all.fits(s.instanceBytes)
 	if keep {
 		vm.arena.exhaust()
 	}
@@ -55,11 +57,26 @@ func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 	if keep {
 		all.current = all.freeze(registered.callbacks)
 		all.byCode[s.chunk] = all.current
-		all.room -= s.instanceBytes
+		all.charge(s.instanceBytes)
 		vm.meter.grew = vm.reachable(idleBytes) > idleBytes // the instance itself is no reason to drop the machine
 	}
 	return registered.callbacks[s.function], nil
 }
+
+// fits reports whether the machine may keep another instance. Many machines together must not use up the budget.
+func (all *instances) fits(bytes int) bool {
+	shared := all.engine.options.CacheBytes() - int(all.engine.instanceBytes.Load())
+	return bytes <= min(all.room-all.bytes, shared)
+}
+
+func (all *instances) charge(bytes int) {
+	all.bytes += bytes
+	all.engine.instanceBytes.Add(int64(bytes))
+	all.engine.options.CacheChanged(bytes)
+}
+
+// drop must be called when the machine will not be used again.
+func (all *instances) drop() { all.charge(-all.bytes) }
 
 // libraryState lists all that the callbacks of a library can reach.
 type libraryState struct {

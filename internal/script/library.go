@@ -54,7 +54,9 @@ func (e *Engine) ReloadLibrary(source string) (*Library, error) {
 func (e *Engine) LibrariesChanged() {
 	e.generation.Add(1)
 	for i := range e.idle {
-		e.idle[i].Store(nil)
+		if vm := e.idle[i].Swap(nil); vm != nil {
+			vm.instances.drop()
+		}
 	}
 }
 

@@ -178,3 +178,25 @@ func BenchmarkFunction(b *testing.B) {
 		e.Run(&w, &l.Functions[7].Script, Input{Call: echo})
 	}
 }
+
+func TestLibrary_IsChargedWhileAMachineKeepsIt(t *testing.T) {
+	charged := 0
+	e := New(Options{CacheChanged: func(n int) { charged += n }})
+	f := loadFunction(t, e, `local text = ('x'):rep(100000)
+		redis.register_function('f', function() redis.log(redis.LOG_WARNING, 'runs') return #text end)`)
+	for state, change := range map[string]func(){
+		"idle": e.LibrariesChanged,
+		"running": func() {
+			e.Run(&resp.Writer{Proto: 2}, &f.Script, Input{Log: func(int, string) { e.LibrariesChanged() }})
+		},
+	} {
+		callFunction(e, f)
+		if charged < 100_000 {
+			t.Errorf("%d bytes are charged, want at least the library's text", charged)
+		}
+		change()
+		if charged != 0 {
+			t.Errorf("%d bytes are charged after the %s machine was dropped, want 0", charged, state)
+		}
+	}
+}
