@@ -309,6 +309,8 @@ func (s *source) Run() {
 	// the reservation expires.
 	req.Sequence = 2
 	req.Acknowledged = 1
+	spec := w.cmd.Spec
+	req.Body = CommandBody(2, spec.Wait.Group(spec.KeysOf(s.args), 0, 1)) // one key is enough to find the leader
 	_, _ = w.send(w.conn.cluster.ctx, withdrawTime, s.key, req)
 }
 
