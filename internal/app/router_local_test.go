@@ -224,3 +224,23 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 		t.Errorf("%d requests for the key were sent", n)
 	}
 }
+
+func TestRouter_HandsOverNoWorkAfterAWriteHasTimedOut(t *testing.T) {
+	f := newFakeProxyClient(t)
+	job := f.keyIn(0, 0)
+	newBlocker().on(f, func(args []string) bool { return slices.Contains(args, job) })
+	f.timeout = 300 * time.Millisecond
+	c := startRouter(t, f).dial()
+	// The first push waits in the proxy. The second one is still unread at the timeout.
+	handovers := []string{"LPUSH " + f.keyIn(1, 0) + " 1", "PUBLISH news 1", "ZADD " + f.keyIn(2, 0) + " 1 1"}
+	c.SendAll(append([]string{"SET " + job + " data"}, handovers...)...)
+	if got := c.Next(); got != "-ERR "+wire.Timeout.Description() {
+		t.Errorf("SET = %q, want a timeout", got)
+	}
+	for _, line := range handovers {
+		if got := c.Next(); !strings.HasSuffix(got, "this one was not executed") {
+			t.Errorf("%s = %q, want it to be skipped", line, got)
+		}
+	}
+	c.Want(1, "PUBLISH news 1") // a new pipeline
+}

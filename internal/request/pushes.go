@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -14,9 +15,11 @@ import (
 const MaxHandover = 200 * time.Millisecond
 
 const (
-	// A connection forgets its pushes when they exceed one of these limits.
-	maxPushedKeys     = 1024
-	maxPushedKeyBytes = 32 << 10
+	// The limits of one generation of RecentPushes.
+	maxPushedKeys     = 512
+	maxPushedKeyBytes = 16 << 10
+	// pushedKeyBytes is the memory of a pushedKey in a half-empty map.
+	pushedKeyBytes = 96
 	// pushLifetimeMs is how long a push counts after its arrival. It allows for a slow commit.
 	pushLifetimeMs = 2000
 	// pushesPerScript is the number of elements that a script is assumed to add to each of its declared keys.
@@ -30,85 +33,158 @@ const (
 //
 // must wait for it. RecentPushes finds such requests, and no others wait. The zero value is ready to use.
 type RecentPushes struct {
-	byHash map[uint64]pushedKey
-	names  []byte // the keys, one after the other, so that a push allocates nothing
+	// When newer is full, it replaces older. So the latest pushes are never forgotten. No key is in both.
+	newer, older pushGeneration
+	charged      int // its part of ClientState.BackendBytes
 }
 
+type pushGeneration struct {
+	byHash   map[uint64]pushedKey
+	names    []byte // the keys, one after the other, so that a push allocates nothing
+	mostKeys int    // the largest size of byHash, which never frees memory
+}
+
+func (g *pushGeneration) bytes() int { return g.mostKeys*pushedKeyBytes + cap(g.names) }
+
 type pushedKey struct {
-	from, to int32 // its name is names[from:to]
-	elements int64 // at most so many were added
-	at       int64 // unix ms of the latest push
-	certain  bool  // a command has pushed, not only a script that may have
+	from, to int32  // its name is names[from:to]
+	elements int64  // at most so many were added
+	at       int64  // unix ms of the latest push
+	script   uint32 // the scriptHash of that push; 0: it was a command
+	certain  bool   // it was pushed to, not only written by a script or by a command such as RENAME
 }
 
 var pushSeed = maphash.MakeSeed()
 
+func scriptHash(cmd *Command) uint32 { return uint32(maphash.Bytes(pushSeed, cmd.Args[1])) }
+
 // AtRisk returns copies of the keys from which a request may remove a recently pushed element.
 func (p *RecentPushes) AtRisk(r *Request) (keys [][]byte) {
-	if len(p.byHash) == 0 {
+	if len(p.newer.byHash)+len(p.older.byHash) == 0 {
 		return nil
 	}
-	add := func(k pushedKey) {
-		if r.Now-k.at < pushLifetimeMs && len(keys) < maxPushedKeys {
-			keys = append(keys, bytes.Clone(p.names[k.from:k.to]))
+	add := func(key []byte, k pushedKey) {
+		if r.Now-k.at < pushLifetimeMs && len(keys) < 2*maxPushedKeys {
+			keys = append(keys, bytes.Clone(key))
 		}
 	}
 	if r.removesAllKeys() {
-		for _, k := range p.byHash {
-			add(k)
+		for _, g := range []*pushGeneration{&p.newer, &p.older} {
+			for _, k := range g.byHash {
+				add(g.names[k.from:k.to], k)
+			}
 		}
 		return keys
 	}
 	r.EachRemoval(func(key []byte, keeps int64, certain bool) {
+		hash := maphash.Bytes(pushSeed, key)
+		k, found := p.newer.byHash[hash]
+		if !found {
+			k, found = p.older.byHash[hash]
+		}
 		// Queues such as BullMQ send one script after the other on the same keys. They would all have to wait
 		// if a possible push and a possible removal were enough.
-		k, found := p.byHash[maphash.Bytes(pushSeed, key)]
-		if found && k.elements > keeps && (certain || k.certain) {
-			add(k)
+		if found && k.elements > keeps && (certain || k.certain || r.mayCleanUpAfter(k)) {
+			add(key, k)
 		}
 	})
 	return keys
 }
 
-// Record adds the pushes of a request. It first forgets atRisk, because the request waits for these keys.
-func (p *RecentPushes) Record(r *Request, atRisk [][]byte) {
+// mayCleanUpAfter reports whether a request is a script with only one key, and not the script that has pushed to
+// it. Native requests do not count, because a proxy would need a further round trip for each of them.
+func (r *Request) mayCleanUpAfter(k pushedKey) bool {
+	if r.Form != Single || !r.Ordered() || !r.FirstSpec().IsScript() {
+		return false
+	}
+	keys := r.Commands[0].KeyList()
+	return keys.Len() == 1 && scriptHash(&r.Commands[0]) != k.script
+}
+
+// Record adds the pushes of a request, and charges their memory to its client. It first forgets atRisk, because the
+// request waits for these keys.
+func (p *RecentPushes) Record(r *Request, atRisk [][]byte, client Client) {
 	for _, key := range atRisk {
-		delete(p.byHash, maphash.Bytes(pushSeed, key))
+		hash := maphash.Bytes(pushSeed, key)
+		delete(p.newer.byHash, hash)
+		delete(p.older.byHash, hash)
 	}
 	for i := range r.Commands {
 		switch cmd := &r.Commands[i]; {
 		case cmd.Spec.Pushes == command.StreamPush:
-			p.add(cmd.Args[1], 1, true, r.Now)
+			p.add(cmd.Args[1], pushedKey{elements: 1, at: r.Now, certain: true})
 		case cmd.Spec.Pushes != command.NoPush:
-			p.add(cmd.Args[cmd.Spec.LastKey], len(cmd.Args)-2, true, r.Now)
+			p.add(cmd.Args[cmd.Spec.LastKey], pushedKey{elements: int64(len(cmd.Args) - 2), at: r.Now, certain: true})
 		case cmd.Spec.IsScript() && cmd.Spec.MayWrite():
+			push := pushedKey{elements: pushesPerScript, at: r.Now, script: scriptHash(cmd)}
 			for key := range cmd.Keys {
-				p.add(key, pushesPerScript, false, r.Now)
+				p.add(key, push)
+			}
+		case len(cmd.Spec.KeySpecs) > 1 || cmd.Spec.GenericEvents: // it may store a whole collection
+			if key, ok := cmd.destination(); ok {
+				p.add(key, pushedKey{elements: math.MaxInt32, at: r.Now})
 			}
 		}
 	}
+	if size := p.newer.bytes() + p.older.bytes(); size != p.charged {
+		client.State().BackendBytes += size - p.charged
+		p.charged = size
+	}
 }
 
-func (p *RecentPushes) add(key []byte, elements int, certain bool, now int64) {
-	if p.byHash == nil {
-		p.byHash = map[uint64]pushedKey{}
+// Reset forgets all pushes, and frees their memory.
+func (p *RecentPushes) Reset(client Client) {
+	client.State().BackendBytes -= p.charged
+	*p = RecentPushes{}
+}
+
+// destination returns the key that a command overwrites: the first one of ZUNIONSTORE, or the last one of RENAME.
+func (c *Command) destination() (key []byte, ok bool) {
+	specs := c.Spec.KeySpecs
+	keys := c.KeyList()
+	switch {
+	case !c.Spec.MayWrite(), keys.Len() == 0, len(specs) == 0:
+	case strings.HasPrefix(specs[0].Flags, "OW"):
+		return keys.At(0), true
+	case strings.HasPrefix(specs[len(specs)-1].Flags, "OW"):
+		return keys.At(keys.Len() - 1), true
 	}
+	return nil, false
+}
+
+func (p *RecentPushes) add(key []byte, push pushedKey) {
 	hash := maphash.Bytes(pushSeed, key)
-	k, found := p.byHash[hash]
+	g := &p.newer
+	k, found := g.byHash[hash]
 	if !found {
-		isFull := len(p.byHash) == maxPushedKeys || len(p.names) > maxPushedKeyBytes
-		if isFull || len(p.byHash) == 0 {
-			clear(p.byHash)
-			p.names = p.names[:0]
-		}
-		k.from = int32(len(p.names))
-		p.names = append(p.names, key...)
-		k.to = int32(len(p.names))
+		k = p.older.byHash[hash]
+		delete(p.older.byHash, hash)
+		p.makeRoom()
+		k.from = int32(len(g.names))
+		g.names = append(g.names, key...)
+		k.to = int32(len(g.names))
 	}
-	k.elements += int64(elements)
-	k.at = now
-	k.certain = k.certain || certain
-	p.byHash[hash] = k
+	k.elements += push.elements
+	k.at = push.at
+	k.script = push.script
+	k.certain = k.certain || push.certain
+	g.byHash[hash] = k
+	g.mostKeys = max(g.mostKeys, len(g.byHash))
+}
+
+// makeRoom prepares the newer generation for another key.
+func (p *RecentPushes) makeRoom() {
+	g := &p.newer
+	if len(g.byHash) == maxPushedKeys || len(g.names) > maxPushedKeyBytes {
+		p.newer, p.older = p.older, p.newer
+		clear(g.byHash)
+	}
+	if g.byHash == nil {
+		g.byHash = map[uint64]pushedKey{}
+	}
+	if len(g.byHash) == 0 {
+		g.names = g.names[:0]
+	}
 }
 
 // removesAllKeys reports whether the request flushes or swaps a database.

@@ -92,6 +92,12 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 		{pop, "MULTI;SET " + other + " 1;RPUSH k x;EXEC;DEL k", "k x"},
 		{pop, `RPUSH k x;EVAL "redis.call('DEL', 'k')" 1 k`, "k x"},
 		{pop, `EVAL "redis.call('RPUSH', 'k', 'x')" 1 k;DEL k`, "k x"},
+		{pop, `EVAL "redis.call('RPUSH', 'k', 'x')" 1 k;EVAL "redis.call('DEL', 'k')" 1 k`, "k x"},
+		{pop, "RPUSH {k}new x;RENAME {k}new k;DEL k", "k x"},
+		{pop, "DEL " + other + ";RPUSH " + other + " x;RENAME " + other + " k;DEL k", "k x"},
+		{pop, "RPUSH {k}new x;COPY {k}new k;DEL k {k}new", "k x"},
+		{pop, "SADD {k}set x;SORT {k}set ALPHA STORE k;DEL k", "k x"},
+		{"BZPOPMIN k 1", "ZADD {k}ranks 1 x;ZUNIONSTORE k 1 {k}ranks;DEL k", "k x 1"},
 		{"BZPOPMIN k 1", "ZADD k 1 x;ZREMRANGEBYRANK k 0 -1", "k x 1"},
 		{read, "XADD k 1 f x;DEL k", "k 1-0 f x"},
 		{read, "XADD k MAXLEN 1 1 f x;XADD k MAXLEN 1 2 f y", "k 1-0 f x"},
@@ -165,7 +171,8 @@ func TestBLPop_OfVeryManyKeysIsSeveralShortWrites(t *testing.T) {
 					t.Errorf("one attempt has %d arguments, want less than half of the keys", len(args))
 				}
 			}, "blpop")
-			c := dialRESP3(t, startPort(t, port, keys.tag, withCommands(t, table)))
+			addr := startPort(t, port, keys.tag, withCommands(t, table))
+			c := dialRESP3(t, addr)
 			c.Want(nil, "BLPOP", keys.absent, "0.01")
 			filled := []string{keys.absent[2048], keys.absent[4999]}
 			for _, key := range filled {
@@ -173,6 +180,12 @@ func TestBLPop_OfVeryManyKeysIsSeveralShortWrites(t *testing.T) {
 			}
 			for _, key := range filled {
 				c.WantWords(key+" x", "BLPOP", keys.absent, "0.01")
+			}
+			for _, key := range filled { // the leader also joins the queues in parts
+				c.Send("BLPOP", keys.absent, 5)
+				time.Sleep(time.Second)
+				dialRESP3(t, addr).Want(1, "RPUSH", key, "y")
+				c.WantMessages(key + " y")
 			}
 		})
 	}

@@ -46,7 +46,7 @@ func (h *Handover) Check(r *request.Request, pending bool) error {
 		}
 		h.waiting = false
 	}
-	h.pushes.Record(r, atRisk)
+	h.pushes.Record(r, atRisk, h.client)
 	return nil
 }
 
@@ -69,7 +69,10 @@ func (h *Handover) checkKeys(keys [][]byte, pending bool) error {
 }
 
 // Trim frees the memory of an idle client.
-func (h *Handover) Trim() { *h = h.waiters.NewHandover(h.client) }
+func (h *Handover) Trim() {
+	h.pushes.Reset(h.client)
+	h.waiting = false
+}
 
 // checkForwarded is Handover.Check for a request that a proxy has marked. A marked read stands in for a write that
 // another node will execute, so all its keys count.

@@ -152,7 +152,7 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 		c.atRisk = c.pushes.AtRisk(r)
 		pending, err = c.startForwarding(r, view.Slots, out)
 		if pending {
-			c.pushes.Record(r, c.atRisk)
+			c.pushes.Record(r, c.atRisk, c.client)
 		} else {
 			c.cluster.Release(1)
 		}
@@ -285,7 +285,7 @@ func (c *ConnBackend) Trim() {
 	c.ended = nil
 	c.unsent = nil
 	c.order.last = nil
-	c.pushes = request.RecentPushes{}
+	c.pushes.Reset(c.client)
 	c.atRisk = nil
 	c.local = nil
 }

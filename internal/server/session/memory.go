@@ -38,7 +38,7 @@ func RequestCost(size, args int) int { return 2*size + args*ArgBytes }
 func (m *Memory) Needed() int {
 	s := m.session
 	parser, transaction := s.FrontEnd.Memory()
-	m.buffers = cap(s.input.buf) + parser + s.Queue.freeCount*pendingReplyBytes
+	m.buffers = cap(s.input.buf) + parser + s.Queue.freeCount*pendingReplyBytes + s.State.BackendBytes
 	if len(s.Out.Buf) > freeBytes { // until the driver takes it
 		m.buffers += len(s.Out.Buf)
 	}
