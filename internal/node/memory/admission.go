@@ -82,6 +82,9 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	if limit < MinLimit {
 		return r, nil
 	}
+	if l.Usage.CancelsViews() {
+		return r, errFreeing
+	}
 	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
 	small := len(entry) <= smallEntry && a.bytes <= slack(limit)/4 && a.commands.Plain(entry)
 	if !small && a.group.Stalled() {

@@ -151,6 +151,8 @@ const errFreeing = wal.BusyError(
 // growth is the sum of Admission.Estimate for its entries.
 func (l *Limiter) Admit(growth command.Growth) error {
 	switch {
+	case l.Usage.CancelsViews() && !growth.Offered:
+		return errFreeing
 	case !growth.Adds:
 		return nil
 	case growth.Offered: // the offered value may itself cause the shortage, and only this write releases it

@@ -126,3 +126,24 @@ func TestWrite_FailsIfTheViewCanNeitherGrowNorSpill(t *testing.T) {
 		})
 	}
 }
+
+func TestCancelsViews_LastsOnlyUntilTheViewIsClosed(t *testing.T) {
+	budget := footprint.NewBudget(128 << 20)
+	usage := store.NewMemory(0).Within(budget)
+	table := store.New(store.Options{Memory: usage, Stripes: 4})
+	defer table.Close()
+	budget.AddTables(2 * budget.Size())
+	usage.Discount(budget.Size()) // as if a view kept that much
+	view := table.NewView()
+	if usage.CancelsViews() {
+		t.Error("deletions wait for a view that cannot be cancelled")
+	}
+	view.AllowCancel()
+	if !usage.CancelsViews() {
+		t.Error("deletions do not wait for a view that has exhausted the budget")
+	}
+	view.Close()
+	if usage.CancelsViews() {
+		t.Error("deletions wait for a closed view")
+	}
+}

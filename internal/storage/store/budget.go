@@ -60,6 +60,12 @@ func (m *Memory) ViewLevel() footprint.Level {
 	return m.budget.Level()
 }
 
+// CancelsViews reports whether views have exhausted the budget, and their readers are about to close them. Until then,
+// even deletions should wait: they would copy more nodes of large collections, and free nothing.
+func (m *Memory) CancelsViews() bool {
+	return m.cancellableViews.Load() > 0 && m.ViewLevel() == footprint.Exhausted
+}
+
 // addSaved records a change of the views' queues.
 func (m *Memory) addSaved(n int64) {
 	m.add(n)

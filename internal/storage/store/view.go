@@ -110,7 +110,11 @@ func (i *TableView) Len() int { return i.len }
 
 // AllowCancel lets writers stop saving entries for the view when the budget is exhausted. A reader that waits for
 // its disk could not close the view in time. The reader must then call Cancelled after each call of Next.
-func (i *TableView) AllowCancel() { i.cancellable.Store(true) }
+func (i *TableView) AllowCancel() {
+	if i.views != nil && !i.cancellable.Swap(true) {
+		i.table.mem.cancellableViews.Add(1)
+	}
+}
 
 // Cancelled reports whether the view has lost entries. It is useless then, and must be closed.
 func (i *TableView) Cancelled() bool { return i.cancelled.Load() }
@@ -168,6 +172,9 @@ func (i *TableView) Close() {
 			v.queue = append(v.queue, i.ready...)
 		}
 		v.release()
+	}
+	if i.cancellable.Load() {
+		i.table.mem.cancellableViews.Add(-1)
 	}
 	if spill := i.spill.Load(); spill != nil {
 		(*spill).Close()

@@ -16,9 +16,8 @@ const parts = { data: 'keys and values', indexes: 'search indexes', retained: 's
 
 export function show() {
   const { node, server, memory } = state.live.facts, sum = total(Object.values(server.resident_bytes));
-  // The kernel can drop the pages of the code, so they are not a part of the budget.
-  const available = Math.max(server.budget_bytes - (sum - server.resident_bytes.code), 0);
-  const sizes = { ...server.resident_bytes, available }, names = server.budget_bytes > 0 ? { ...parts, available: 'available in the container' } : parts;
+  const available = Math.max(server.budget_bytes - sum, 0);
+  const sizes = { ...server.resident_bytes, available }, names = server.budget_bytes > 0 ? { ...parts, available: 'still available' } : parts;
   const segment = part => {
     const e = h('i', { 'data-part': part, title: `${names[part]}: ${bytes(sizes[part])}` });
     e.style.width = `${sizes[part] / (sum + available) * 100}%`;
