@@ -9,7 +9,7 @@ func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 	for request, want := range map[string]string{
 		"FAILOVER a b": "unknown command 'FAILOVER', with args beginning with: 'a' 'b' (VegaDB does not have this command)",
 		"psync":        "unknown command 'psync', with args beginning with: (VegaDB does not have this command)",
-		"ft.hybrid":    "unknown command 'ft.hybrid', with args beginning with: (FT.HYBRID is not supported by VegaDB)",
+		"ft.sugadd":    "unknown command 'ft.sugadd', with args beginning with: (FT.SUGADD is not supported by VegaDB)",
 		"nosuch a":     "unknown command 'nosuch', with args beginning with: 'a' ",
 	} {
 		var args [][]byte

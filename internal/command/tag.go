@@ -64,6 +64,8 @@ const (
 	TagFTSearch
 	TagFTAggregate
 	TagFTCursor
+	TagFTHybrid
+	TagFTTagValues
 
 	// VegaDB's own
 	TagVegaAs

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"crypto/rand"
 	"slices"
 	"strconv"
 
@@ -48,8 +49,16 @@ func (r *Request) AuthorizeIndex(prefixes []string) error {
 	return nil
 }
 
+// CursorReadID is an option that a proxy adds to FT.CURSOR, with an idempotency key. The proxy repeats a read whose
+// reply is lost, and must then get the same page again.
+const CursorReadID = "READID"
+
 // WrapSearch returns the envelope of an FT.* command. address is that of the client.
 func (r *Request) WrapSearch(address string) [][]byte {
 	selection := resp.Args("select", strconv.Itoa(r.Database))
-	return WrapRights(r.Rights(), address, slices.Concat(selection, r.Commands[0].Args))
+	args := slices.Concat(selection, r.Commands[0].Args)
+	if r.FirstSpec().Tag == command.TagFTCursor {
+		args = append(args, resp.Args(CursorReadID, rand.Text())...)
+	}
+	return WrapRights(r.Rights(), address, args)
 }

@@ -284,6 +284,7 @@ var exampleArguments = map[string]string{
 	"function|load": "REPLACE " + oneLibrary, "function|delete": "missing", "function|restore": "invalid",
 	"ft.create": "a b", "ft.alter": "a SCHEMA ADD b", "ft.aliasadd": "a b", "ft.aliasupdate": "a b", "ft.aliasdel": "a",
 	"ft.dropindex": "a", "ft.drop": "a KEEPDOCS", "ft.info": "a", "ft.search": "a *", "ft.aggregate": "a *",
+	"ft.hybrid": "a SEARCH * VSIM @v $q", "ft.tagvals": "a b",
 	"ft.cursor":       "READ a 1",
 	"cluster|keyslot": "k", "cluster|replicas": "a", "cluster|slaves": "a", "cluster|countkeysinslot": "1",
 	"cluster|getkeysinslot": "1 1", "cluster|slot-stats": "SLOTSRANGE 0 1",

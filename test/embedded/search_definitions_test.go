@@ -58,7 +58,7 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 			"MULTI", "OK", "FLUSHALL", "QUEUED", "DBSIZE", "QUEUED", "EXEC", "OK 0", "FT._LIST", "",
 			"MULTI", "OK", "FT.SEARCH idx *", "~transaction=False", "DISCARD", "OK",
 			`EVAL "return redis.call('FT._LIST')" 0`, "~not allowed from script",
-			"FT.HYBRID idx", "~FT.HYBRID is not supported by VegaDB",
+			"FT.SUGADD idx", "~FT.SUGADD is not supported by VegaDB",
 			"MODULE LIST", "~name search",
 		)
 	})

@@ -123,6 +123,13 @@ func (s *scenario) normalize(reply any) any {
 		return []any{s.normalizeResults(array[0]), array[1] != int64(0)}
 	case name == "FT.SEARCH" || name == "FT.AGGREGATE":
 		return s.normalizeResults(reply)
+	case name == "FT.HYBRID":
+		return rewritePairs(reply, func(name, value any) (any, bool) {
+			if rows, ok := value.([]any); ok {
+				value = convertAll(rows, s.fields)
+			}
+			return value, name != "execution_time"
+		})
 	case isArray:
 		return s.rows(array)
 	}

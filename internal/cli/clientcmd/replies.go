@@ -48,7 +48,7 @@ func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	case f.raw:
 		return append(appendRaw(nil, v, f.between), f.after...)
 	}
-	if spec != nil && (spec.Tag == command.TagFTSearch || spec.Tag == command.TagFTAggregate) {
+	if spec != nil && spec.Has(command.QueriesIndex) {
 		if table, ok := a.layout().searchTable(v); ok {
 			return []byte(table)
 		}

@@ -10,7 +10,7 @@ import (
 // maxSearchColumns is the most columns that are still easier to read than a nested reply.
 const maxSearchColumns = 32
 
-// searchTable returns the RESP3 reply of FT.SEARCH or FT.AGGREGATE as a table. It returns false
+// searchTable returns the RESP3 reply of FT.SEARCH, FT.AGGREGATE or FT.HYBRID as a table. It returns false
 // for any other reply, such as one with a cursor.
 func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	results := reply.Field("results").Elements
@@ -18,13 +18,14 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	if reply.Kind != '%' || total.Kind != ':' || len(reply.Field("warning").Elements) > 0 {
 		return "", false
 	}
+	isHybrid := reply.Field("execution_time").Kind != 0
 	var columns []column
 	rows := make([][]cell, len(results))
 	for i, result := range results {
 		// A document may have a field that is also named "id" or "score", and gets a second column.
 		var own []column
 		for _, name := range []string{"id", "score", "sortkey"} {
-			if v := result.Field(name); v.Kind != 0 {
+			if v := result.Field(name); v.Kind != 0 && !isHybrid {
 				own = append(own, leftAligned(name))
 				rows[i] = append(rows[i], cell{text: cellText(v)})
 			}
@@ -32,7 +33,10 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 		if i == 0 {
 			columns = own
 		}
-		for pair := range slices.Chunk(result.Field("extra_attributes").Elements, 2) {
+		if !isHybrid {
+			result = result.Field("extra_attributes")
+		}
+		for pair := range slices.Chunk(result.Elements, 2) {
 			c := flexible(cellText(pair[0]), 8)
 			at := slices.Index(columns, c)
 			if at < 0 {

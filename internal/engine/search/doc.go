@@ -1,5 +1,5 @@
 // Package search connects the indexes of internal/search to the data of a cluster. It executes FT.SEARCH,
-// FT.AGGREGATE and FT.INFO.
+// FT.AGGREGATE, FT.HYBRID, FT.TAGVALS, FT.CURSOR and FT.INFO.
 //
 //	service := search.New(data)
 //	err := service.Execute(&r, client, &reply) // blocks
@@ -49,6 +49,12 @@
 //
 // Ordinary writes never cause a conflict. After two conflicts, the search asks the coordinator to pause new batches
 // until the cuts are made. The pause only ensures progress: the marks still decide.
+//
+// # Cursors
+//
+// The node that has run FT.AGGREGATE keeps the remaining rows (cursor_table.go), and the cursor's id names that node.
+// Any node can read a page (cursor.go): it fetches the saved rows, loads their documents in an ordinary round, and
+// only then advances the cursor. So each read checks the user's rights, and a failed round skips no rows.
 //
 // # Invariants
 //

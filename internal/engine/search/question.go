@@ -24,15 +24,19 @@ const (
 	actionRows                     // with a rows.Result
 	actionSummary                  // with the progress and an index.Summary
 	actionKeys                     // with the keys of all documents
+	actionPage                     // with the rows.Result of a later page of a cursor
 )
+
+func (a action) givesRows() bool { return a == actionRows || a == actionPage }
 
 // question is the request to one node to search some partitions.
 type question struct {
 	action     action
 	database   int
 	definition *definitions.Index
-	aggregate  bool       // the command is FT.AGGREGATE
+	kind       rows.Command
 	args       []string   // those after the name of the index
+	documents  []string   // the keys of a cursor's page
 	pause      uint64     // the owner of the coordinator's pause; 0: there is none
 	partitions int        // how many the cluster has, which identifies the table of slots
 	noted      []position // the partitions to search, with the highest mark that each may have
@@ -88,8 +92,8 @@ func (r *round) hasDefinitions() bool {
 // parse sets the request, if the action needs one.
 func (r *round) parse() (err error) {
 	r.index.used.Store(true)
-	if r.action == actionRows || r.action == actionStatistics {
-		r.request, err = rows.Parse(r.aggregate, r.args, r.index.schema)
+	if r.action.givesRows() || r.action == actionStatistics {
+		r.request, err = rows.Parse(r.kind, r.args, r.index.schema)
 	}
 	return err
 }
@@ -145,8 +149,8 @@ func (r *round) answerAtCut() ([]byte, error) {
 			return nil, errConflict // another partition may still lack its part of that transaction
 		}
 	}
-	if r.action == actionRows {
-		result, err := r.request.Run(x.index, &r.Scope)
+	if r.action.givesRows() {
+		result, err := r.localRequest().Run(x.index, &r.Scope)
 		r.results = append(r.results, result)
 		return nil, err
 	}
@@ -203,7 +207,7 @@ func (r *round) summarize() (body []byte, err error) {
 
 // collect adds the encoded answer of one node to the earlier ones.
 func (r *round) collect(body []byte) error {
-	if r.action == actionRows {
+	if r.action.givesRows() {
 		r.results = append(r.results, r.request.DecodeResult(body, &r.Scope))
 		return r.Err
 	}

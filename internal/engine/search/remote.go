@@ -15,9 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
+	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// The messages between nodes. Both need cluster version 2, like the commands that cause them.
+// The messages between nodes. Both need cluster version 2, and version 3 for the newer values of
+// rows.Command. See cursor_table.go for exchange.Cursor.
 //
 //	exchange.Definitions   request   empty
 //	                       answer    for each database, the value of its key with the definitions
@@ -38,11 +40,14 @@ func (r *round) send(noted []position) *exchange.Call {
 	timeout := max(time.Until(deadline)*9/10, 0) // leaves time for an error to come back
 	var out exchange.Writer = varint.Append(nil, r.lastID.Add(1), uint64(timeout), uint64(r.action), uint64(r.database))
 	out = r.definition.Append(out)
-	out.Bool(r.aggregate)
+	out.Int(int(r.kind))
 	out = varint.AppendStrings(out, r.args)
 	out.Number(r.pause)
 	out.Int(r.partitions)
 	out = appendPositions(out, noted)
+	if r.kind == rows.Aggregate {
+		out = varint.AppendStrings(out, r.documents)
+	}
 	if r.Statistics != nil {
 		out = r.Statistics.Append(out)
 	}
@@ -52,15 +57,18 @@ func (r *round) send(noted []position) *exchange.Call {
 
 func decodeQuestion(in *exchange.Reader) question {
 	q := question{
-		action:     action(in.AtMost(uint64(actionKeys))),
+		action:     action(in.AtMost(uint64(actionPage))),
 		database:   int(in.AtMost(database.Count - 1)),
 		definition: &definitions.Index{Name: string(in.Bytes()), Args: in.Strings()},
-		aggregate:  in.Bool(),
+		kind:       rows.Command(in.AtMost(uint64(rows.TagValues))),
 		args:       in.Strings(),
 		pause:      in.Number(),
 		partitions: in.Int(),
 	}
 	q.noted = readPositions(in, q.partitions)
+	if q.kind == rows.Aggregate {
+		q.documents = in.Strings()
+	}
 	return q
 }
 
@@ -126,6 +134,9 @@ func (s *Service) serve(r exchange.Request, reply exchange.Answer) {
 			}
 			defer s.serving.Delete(id)
 			answer = s.serveSearch
+		}
+		if r.Kind == exchange.Cursor {
+			answer = s.cursors.serve
 		}
 		body, err := answer(in)
 		reply(body, transactions.WireError(err))
@@ -197,7 +208,7 @@ func (r *round) answerPeer() (body []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.action == actionRows {
+	if r.action.givesRows() {
 		body = r.results[0].Append(nil)
 		if r.limits.Reply > 0 && int64(len(body)) > r.limits.Reply {
 			return nil, command.ErrReplyLimit

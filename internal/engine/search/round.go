@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -32,8 +33,9 @@ const (
 
 // These errors end a round, but not the search.
 var (
-	errRetry    error = wire.NewError(wire.Unavailable, "a partition cannot be searched now")
-	errConflict       = errors.New("a transaction across partitions has changed documents")
+	errRetry     error = wire.NewError(wire.Unavailable, "a partition cannot be searched now")
+	errConflict        = errors.New("a transaction across partitions has changed documents")
+	errOtherPage       = errors.New("the page of a cursor needs other documents")
 )
 
 // These errors are for clients. Never change them.
@@ -48,6 +50,8 @@ type search struct {
 	question // without the fields that each round sets
 	command  *request.Request
 	client   request.Client
+	started  time.Time
+	read     *cursorRead // of FT.CURSOR
 
 	atLeaders bool // do not use this node's followers
 
@@ -58,20 +62,44 @@ type search struct {
 func (s *Service) newSearch(r *request.Request, client request.Client, a action) *search {
 	cmd := &r.Commands[0]
 	q := question{
-		action: a, database: r.Database, aggregate: cmd.Spec.Tag == command.TagFTAggregate,
+		action: a, database: r.Database, kind: s.kindOf(cmd.Spec),
 		args: resp.Words(cmd.Args[2:]),
 	}
-	return &search{Service: s, question: q, command: r, client: client}
+	return &search{Service: s, question: q, command: r, client: client, started: time.Now()}
 }
 
-// Execute executes FT.SEARCH, FT.AGGREGATE or FT.INFO for the whole cluster. It blocks.
+func (s *Service) kindOf(spec *command.Spec) rows.Command {
+	switch spec.Tag {
+	case command.TagFTHybrid:
+		return rows.Hybrid
+	case command.TagFTTagValues:
+		return rows.TagValues
+	case command.TagFTAggregate:
+		if s.data.ClusterVersion.Current() < clusterversion.V3 {
+			return rows.AggregateV2
+		}
+		return rows.Aggregate
+	}
+	return rows.Search
+}
+
+func (c *search) timeout() time.Duration {
+	return min(cmp.Or(rows.Timeout(c.kind, c.args), defaultTimeout), maxTimeout)
+}
+
+// Execute executes a command with the trait command.QueriesIndex for the whole cluster. It blocks.
 func (s *Service) Execute(r *request.Request, client request.Client, out *request.Reply) error {
 	c := s.newSearch(r, client, actionRows)
 	c.w = out.W
 	if r.FirstSpec().Tag == command.TagFTInfo {
 		c.action = actionSummary
 	}
-	err := c.run(min(cmp.Or(rows.Timeout(c.aggregate, c.args), defaultTimeout), maxTimeout))
+	var err error
+	if r.FirstSpec().Tag == command.TagFTCursor {
+		err = c.executeCursor()
+	} else {
+		err = c.run(c.timeout())
+	}
 	out.Position = s.data.LatestPosition()
 	return err
 }
@@ -97,6 +125,8 @@ func (c *search) run(timeout time.Duration) error {
 		switch {
 		case err != nil && c.data.Ctx.Err() != nil:
 			return dataset.ErrShuttingDown
+		case err == errOtherPage:
+			continue
 		case err == errConflict:
 			conflicts++
 		case err == errRetry:
@@ -153,11 +183,17 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 		return err
 	}
 	switch action {
-	case actionRows:
+	case actionRows, actionPage:
 		var limit resp.Limit
 		request.BeginLimit(c.w, &limit, r.limits.Reply, r.account)
 		defer request.EndLimit(c.w, &limit)
-		return r.request.Reply(c.w, r.results, &r.Scope)
+		if action == actionPage {
+			return c.writeNextPage(r)
+		}
+		if r.request.Cursor.Count > 0 {
+			return c.writeFirstPage(r)
+		}
+		return r.request.Reply(c.w, r.results, &r.Scope, time.Since(c.started))
 	case actionSummary:
 		rows.WriteInfo(c.w, r.definition.Name, r.index.schema, r.summary, r.progress)
 	case actionKeys:
@@ -193,7 +229,7 @@ func (r *round) resolve(command *request.Request) error {
 		return err
 	}
 	set, err := r.definitionsOf(r.database, fetched)
-	name := string(command.Commands[0].Args[1])
+	name := indexName(&command.Commands[0])
 	r.definition = set.Find(name)
 	if r.definition == nil {
 		return cmp.Or(err, definitions.Unknown(name))

@@ -113,3 +113,16 @@ func viablePrefix(text string, word []rune, edits int, row []int) int {
 	}
 	return len(text)
 }
+
+// Tags returns the values of a TAG field that any document in the scope has. It charges their memory.
+func (x *Index) Tags(f *schema.Field, scope *Scope) (tags []string) {
+	s := x.newSearch(nil, scope)
+	x.columns[f.Number].tags.sorted.Scan(func(tag string, id uint32) bool {
+		isInScope := s.Slots == nil || !s.inScope(s.union([]uint32{id})).IsEmpty()
+		if isInScope && s.Hold(termBytes+len(tag)) {
+			tags = append(tags, tag)
+		}
+		return s.Work(1)
+	})
+	return tags
+}

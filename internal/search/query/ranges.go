@@ -183,3 +183,25 @@ func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments)
 		items.Failf("Invalid option `%s` for a vector", option)
 	}
 }
+
+// ParseSimilar returns the query for the VSIM clause of FT.HYBRID. Among the matches of filter, it finds those within
+// v.Radius if isRange is set, or else the v.K nearest.
+func ParseSimilar(filter string, v Vector, isRange bool, s *schema.Schema, options Options) (*Query, error) {
+	q, err := Parse(filter, s, options)
+	if err != nil {
+		return nil, err
+	}
+	if len(q.Distances) > 0 {
+		return nil, resp.Err("the FILTER of VSIM cannot have KNN or yield a distance")
+	}
+	if isRange {
+		near := &Node{Op: Near, Fields: []*schema.Field{v.Field}, Vector: &v}
+		q.Root = &Node{Op: And, Children: []*Node{q.Root, near}}
+	} else {
+		q.KNN = &v
+	}
+	q.Distances = []string{v.As}
+	blob := &schema.Arguments{Unread: []string{string(v.Blob)}}
+	v.readBlob(blob)
+	return q, blob.Err
+}

@@ -1,9 +1,9 @@
-// Package rows turns the matches of a query into the reply of FT.SEARCH or FT.AGGREGATE. It also
-// writes the reply of FT.INFO.
+// Package rows turns the matches of a query into the reply of FT.SEARCH, FT.AGGREGATE, FT.HYBRID or
+// FT.TAGVALS. It also writes the reply of FT.INFO.
 //
 // # One pipeline
 //
-// [Parse] compiles both commands to the same plan: a list of columns and a list of stages. A stage
+// [Parse] compiles each command to the same plan: a list of columns and a list of stages. A stage
 // computes columns and drops rows (APPLY and FILTER). Then it either groups its rows, or sorts them
 // and keeps a range. FT.SEARCH is a plan with a single stage that sorts. KNN adds a stage in front,
 // which keeps the K nearest rows.
@@ -29,7 +29,16 @@
 //   - An option that would change the result is either implemented or refused.
 //   - Rows are charged in bytes as they are kept. Nothing is allocated according to LIMIT.
 //
-// There are no cursors: WITHCURSOR returns all rows, and the cursor 0.
+// # FT.HYBRID
+//
+// Run runs two first stages, for the text and for the vector. Reply merges each over all nodes, and only then
+// ranks and fuses their rows (hybrid.go). The later stages are those of FT.AGGREGATE.
+//
+// # Cursors
+//
+// With WITHCURSOR, only the rows of the first page get all their values. [Request.FirstPage] returns the others in a
+// saved form, with their keys, scores and distances. [Request.Reloading] reads the documents of a later page, and
+// [Request.NextPage] computes its rows again. Groups are saved whole.
 //
 // # A Result between nodes
 //

@@ -103,12 +103,14 @@ func (c *cluster) charge(bytes int) error {
 	return nil
 }
 
-// execute runs SEARCH or AGGREGATE. The results of all nodes but the first are encoded and decoded.
+var commands = map[string]Command{"AGGREGATE": Aggregate, "V2": AggregateV2, "HYBRID": Hybrid, "TAGVALS": TagValues}
+
+// execute runs SEARCH or one of commands. The results of all nodes but the first are encoded and decoded.
 func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 	c.loads = 0
 	c.work = 0
 	c.charged = 0
-	r, err := Parse(string(args[0]) == "AGGREGATE", resp.Words(args[1:]), c.schema)
+	r, err := Parse(commands[string(args[0])], resp.Words(args[1:]), c.schema)
 	if err != nil {
 		return err
 	}
@@ -138,7 +140,7 @@ func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 		}
 		results = append(results, result)
 	}
-	return r.Reply(w, results, scope)
+	return r.Reply(w, results, scope, 0)
 }
 
 // do returns the reply in RESP2 as text, such as "[1 key [name value]]", or the error.
@@ -170,7 +172,7 @@ func describeValue(v resp.Value) string {
 		return "nil"
 	case v.Kind == ':':
 		return fmt.Sprint(v.N)
-	case v.Kind != '*' && v.Kind != '%':
+	case v.Kind != '*' && v.Kind != '%' && v.Kind != '~':
 		return string(v.Bulk)
 	}
 	var parts []string

@@ -16,11 +16,27 @@ const (
 	maxOptions    = 4096
 )
 
-// Parse reads the arguments of FT.SEARCH or FT.AGGREGATE that follow the name of the index. Its errors
-// are of type *resp.Error.
-func Parse(isAggregate bool, args []string, s *schema.Schema) (*Request, error) {
-	p := parseOptions(isAggregate, args)
+// Command is the kind of a Request. The numbers are part of the peer protocol.
+type Command int
+
+// The commands.
+const (
+	Search Command = iota
+	// AggregateV2 is FT.AGGREGATE in cluster version 2, where all nodes must plan it as release 0.2.0 does: each
+	// LIMIT cuts the rows where it stands, and WITHCURSOR returns all rows.
+	AggregateV2
+	Aggregate
+	Hybrid
+	TagValues
+)
+
+// Parse reads the arguments of a command that follow the name of the index. Its errors are of type *resp.Error.
+func Parse(command Command, args []string, s *schema.Schema) (*Request, error) {
+	p := parseOptions(command, args)
 	p.schema = s
+	if command == TagValues {
+		return planTagValues(s.Field(p.text))
+	}
 	if s.JSON && p.Dialect > 2 {
 		// Dialects 3 and 4 differ from 2 in that they return the values of JSON as arrays.
 		p.Fail(schema.Unsupported("DIALECT 3 or 4 with an index on JSON"))
@@ -39,29 +55,33 @@ func Parse(isAggregate bool, args []string, s *schema.Schema) (*Request, error) 
 
 // Timeout returns the TIMEOUT among the arguments for Parse, or 0 if there is none. It needs no schema,
 // because the timeout also applies to finding the index. TIMEOUT 0 gives a very long time.
-func Timeout(isAggregate bool, args []string) time.Duration {
+func Timeout(command Command, args []string) time.Duration {
 	if !slices.ContainsFunc(args, func(arg string) bool { return strings.EqualFold(arg, "timeout") }) {
 		return 0 // saves most searches the second parse
 	}
-	return parseOptions(isAggregate, args).timeout
+	return parseOptions(command, args).timeout
 }
 
 // parseOptions is the part of Parse that does not depend on the schema.
-func parseOptions(isAggregate bool, args []string) *parser {
+func parseOptions(command Command, args []string) *parser {
 	p := &parser{
-		Request:   Request{isAggregate: isAggregate, columns: make([]column, 1, 4), visible: map[string]int{}},
+		Request:   Request{command: command, columns: make([]column, 1, 4), visible: map[string]int{}},
 		Arguments: schema.Arguments{Unread: args},
 		scorer:    defaultScorer,
 		open:      &stage{},
 		sortLimit: defaultLimit,
 		limit:     defaultLimit,
 	}
-	p.text = p.Next("the query")
+	if command == Hybrid {
+		p.parseHybrid()
+	} else {
+		p.text = p.Next("the query")
+	}
 	for n := 0; p.More(); n++ {
 		if n == maxOptions {
 			p.Failf("a query can have at most %d options", maxOptions)
 		}
-		if option := p.Keyword(""); isAggregate {
+		if option := p.Keyword(""); command != Search {
 			p.parseAggregateOption(option)
 		} else {
 			p.parseSearchOption(option)
@@ -164,14 +184,16 @@ func (p *parser) parseSearchOption(option string) {
 func (p *parser) parseAggregateOption(option string) {
 	later := func(step func()) { p.steps = append(p.steps, step) }
 	switch option {
+	case "NOSORT": // FT.HYBRID may then return any order
+		if p.command != Hybrid {
+			p.parseCommonOption(option)
+		}
 	case "ADDSCORES":
 		p.addScores = true
 	case "WITHCURSOR":
-		p.withCursor = true
-		for p.Accept("COUNT") || p.Accept("MAXIDLE") {
-			p.Int(option, 0, unlimited)
-		}
+		p.parseCursor()
 	case "LOAD":
+		p.hasLoad = true
 		var names []string
 		all := p.Accept("*")
 		if !all {
@@ -196,20 +218,12 @@ func (p *parser) parseAggregateOption(option string) {
 		source := p.Next(option)
 		later(func() { p.open.formulas = append(p.open.formulas, p.parseFormula(source)) })
 	case "SORTBY":
-		keys := p.Strings(option)
-		limit := 0
-		if p.Accept("MAX") {
-			limit = p.Int("MAX", 0, unlimited)
-		}
-		later(func() {
-			p.open.order = p.parseOrder(keys)
-			p.sorted = p.endStage(0, cmp.Or(limit, p.sortLimit))
-			p.endsWithRange = true
-		})
+		p.parseSort()
 	case "LIMIT":
-		offset, limit := p.parseLimit(unlimited)
-		later(func() { p.planLimit(offset, limit) })
+		p.addLimit(p.parseLimit(unlimited))
 	case "GROUPBY":
+		p.lastLimit = nil
+		p.hasSort = false
 		keys := p.Strings(option)
 		var reductions []reduction
 		for p.Accept("REDUCE") {
@@ -219,6 +233,40 @@ func (p *parser) parseAggregateOption(option string) {
 	default:
 		p.parseCommonOption(option)
 	}
+}
+
+// limitStep is a LIMIT of FT.AGGREGATE, and its position in parser.steps.
+type limitStep struct{ position, offset, limit int }
+
+// addLimit adds the step of a LIMIT. As in Redis, it replaces an earlier LIMIT of the same rows.
+func (p *parser) addLimit(offset, limit int) {
+	if p.lastLimit != nil {
+		p.steps[p.lastLimit.position] = func() {}
+	}
+	if p.command != AggregateV2 {
+		p.lastLimit = &limitStep{len(p.steps), offset, limit}
+	}
+	p.steps = append(p.steps, func() { p.planLimit(offset, limit) })
+}
+
+// parseSort reads a SORTBY. As in Redis, LIMIT 0 3 SORTBY 1 @n sorts first, and then keeps three rows.
+func (p *parser) parseSort() {
+	keys := p.Strings("SORTBY")
+	limit := 0
+	if p.Accept("MAX") {
+		limit = p.Int("MAX", 0, unlimited)
+	}
+	p.steps = append(p.steps, func() {
+		p.open.order = p.parseOrder(keys)
+		p.sorted = p.endStage(0, cmp.Or(limit, p.sortLimit))
+		p.endsWithRange = true
+	})
+	if p.hasSort {
+		p.lastLimit = nil // it belongs to the earlier SORTBY
+	} else if p.lastLimit != nil {
+		p.addLimit(p.lastLimit.offset, cmp.Or(limit, p.lastLimit.limit))
+	}
+	p.hasSort = true
 }
 
 // parseAlias reads an optional "AS name".

@@ -17,10 +17,12 @@ const (
 	unlimited    = math.MaxInt32
 )
 
-// Request is a parsed FT.SEARCH or FT.AGGREGATE. It never changes, so goroutines may share it.
+// Request is a parsed command. It never changes, so goroutines may share it.
 type Request struct {
-	Query *query.Query
+	Query  *query.Query
+	Cursor CursorOptions
 
+	command Command
 	schema  *schema.Schema
 	columns []column
 	stages  []*stage
@@ -30,8 +32,27 @@ type Request struct {
 	score    int // BM25
 	sortKey  int // SORTBY of FT.SEARCH
 	document int // the names and values of all fields, as a list
+	complete int // if rows are loaded page by page: present in the rows that have all their values
 
-	isAggregate, noContent, withScores, withSortKeys, withCursor bool
+	fusion  *fusion         // of FT.HYBRID
+	tags    *schema.Field   // of FT.TAGVALS
+	preload map[string]bool // see Preloading
+
+	noContent, withScores, withSortKeys, withCursor bool
+}
+
+// derive returns a request for the same columns, with another query and one stage. The scores and distances of the
+// original query stay absent.
+func (r *Request) derive(q *query.Query, only *stage) *Request {
+	columns := slices.Clone(r.columns)
+	for i := range columns {
+		if columns[i].ofQuery {
+			columns[i] = column{}
+		}
+	}
+	return &Request{
+		Query: q, command: Aggregate, schema: r.schema, columns: columns, document: r.document, stages: []*stage{only},
+	}
 }
 
 // column describes one value of each row. A column is written once: if APPLY reuses a name, the name
@@ -42,6 +63,10 @@ type column struct {
 	path  string        // the value's place in the document, if read is nil or finds nothing
 	field *schema.Field // the NUMERIC field, if the value is its number
 	early bool          // the first stage needs the value, so it is read for every match
+
+	ofQuery bool // the value is a score or a distance, so it cannot be read from the document
+	merged  bool // the client's node needs the value to choose and order the rows
+	copyOf  int  // the column with the score of FT.HYBRID that this one shows
 }
 
 // stage runs its formulas on each row. Then it groups the rows, or sorts them and keeps a range.
@@ -50,6 +75,7 @@ type stage struct {
 	group         *grouping
 	order         order
 	offset, limit int
+	keepsTotal    bool // the reply counts the rows of the stage before this one
 }
 
 // formula is an APPLY, or a FILTER if column is 0.
@@ -87,7 +113,11 @@ type parser struct {
 	descending    bool
 	offset, limit int
 
-	addScores, loadsAll bool
+	// These describe the steps that were read since the last GROUPBY.
+	lastLimit *limitStep
+	hasSort   bool
+
+	addScores, hasLoad, loadsAll bool
 }
 
 // addColumn adds a column that is not visible.
@@ -111,6 +141,8 @@ func (p *parser) show(name string, c column) int {
 func (p *parser) use(i int) int {
 	if len(p.stages) == 0 {
 		p.columns[i].early = true
+	} else {
+		p.columns[i].merged = true
 	}
 	return i
 }
@@ -123,7 +155,10 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 	switch {
 	case name == "__key":
 		c.read = func(e *execution) value { return textOf(e.key()) }
+	case p.fusion != nil && p.fusion.columnOf(name) != 0:
+		c.copyOf = p.fusion.columnOf(name)
 	case slices.Contains(p.Query.Distances, name):
+		c.ofQuery = true
 		c.read = func(e *execution) value { return optional(e.matches.Distance(name, e.doc())) }
 	case f == nil && p.isHidden(name):
 		return c, false
@@ -179,7 +214,7 @@ func (p *parser) load(names []string) {
 	for len(names) > 0 && p.Err == nil {
 		name := names[0]
 		names = names[1:]
-		if p.isAggregate {
+		if p.command != Search {
 			name = strings.TrimPrefix(name, "@")
 		}
 		c, _ := p.source(name, true)
@@ -198,7 +233,7 @@ func (p *parser) scoreColumn() column {
 		p.Fail(schema.Unsupported("SCORER " + p.scorer))
 	}
 	p.score = len(p.columns)
-	return column{read: func(e *execution) value { return numberOf(e.scores[e.row.match]) }}
+	return column{ofQuery: true, read: func(e *execution) value { return numberOf(e.scores[e.row.match]) }}
 }
 
 // endStage ends the open stage with a range of rows, and starts the next one.
@@ -218,11 +253,13 @@ func (p *parser) plan() {
 		p.open.order.keys = []sortKey{{column: p.use(p.addColumn(distance))}}
 		p.endStage(0, min(knn.K, unlimited))
 	}
-	if !p.isAggregate {
+	if p.command == Search {
 		p.planSearch()
 		return
 	}
-	if p.addScores {
+	if p.command == Hybrid {
+		p.planFusion()
+	} else if p.addScores {
 		p.show("__score", p.scoreColumn())
 	}
 	p.load(p.Query.Distances)
@@ -232,10 +269,14 @@ func (p *parser) plan() {
 		}
 	}
 	if !p.endsWithRange || len(p.open.formulas) > 0 {
+		p.open.keepsTotal = p.command == Hybrid && p.lastLimit != nil
 		p.endStage(0, unlimited)
 	}
 	if p.loadsAll && !p.isGrouped {
 		p.document = p.addColumn(column{})
+	}
+	if p.Cursor.Count > 0 && !p.isGrouped {
+		p.planPages()
 	}
 }
 

@@ -3,22 +3,38 @@ package rows
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
 // Reply merges the results of all nodes, runs the rest of the pipeline, and writes the reply. If it
-// fails, it writes nothing. It changes the results, so they can be used only once.
-func (r *Request) Reply(w *resp.Writer, results []*Result, scope *index.Scope) error {
+// fails, it writes nothing. It changes the results, so they can be used only once. elapsed is the time that
+// the command has taken so far. If Cursor.Count is set, use FirstPage instead.
+func (r *Request) Reply(w *resp.Writer, results []*Result, scope *index.Scope, elapsed time.Duration) error {
 	e := &execution{Request: r, Scope: scope}
 	total, rows := e.merge(results)
 	if err := e.Flush(); err != nil {
 		return err
 	}
+	switch r.command {
+	case Hybrid:
+		r.writeHybrid(w, total, rows, elapsed)
+	case TagValues:
+		writeTags(w, rows)
+	default:
+		r.WritePage(w, Page{total, rows}, 0)
+	}
+	return nil
+}
+
+// WritePage writes a reply of FT.SEARCH, FT.AGGREGATE or FT.CURSOR READ. cursor is 0 if no page follows.
+func (r *Request) WritePage(w *resp.Writer, page Page, cursor int64) {
+	total, rows := page.total, page.rows
 	if r.withCursor {
 		w.Array(2)
-		defer w.Int(0)
+		defer w.Int(cursor)
 	}
 	if w.Proto == 3 {
 		w.Map(5)
@@ -33,18 +49,17 @@ func (r *Request) Reply(w *resp.Writer, results []*Result, scope *index.Scope) e
 		w.Count(total)
 		w.Simple("warning")
 		w.Array(0)
-		return nil
+		return
 	}
 	w.Array(1 + len(rows)*len(r.parts()))
 	w.Count(total)
 	r.writeRows(w, rows)
-	return nil
 }
 
 // parts returns what the reply has for each row, by the names that RESP3 uses.
 func (r *Request) parts() []string {
 	return namesIf(
-		flag{"id", !r.isAggregate},
+		flag{"id", r.command == Search},
 		flag{"score", r.withScores},
 		flag{"sortkey", r.withSortKeys},
 		flag{"extra_attributes", !r.noContent})

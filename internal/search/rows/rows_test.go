@@ -37,9 +37,16 @@ var examples = []struct{ command, want string }{
 	{"AGGREGATE * SORTBY 4 @price DESC @name ASC MAX 1", "[5 [price 4 name cherry]]"},
 	{"AGGREGATE * SORTBY 1 @price MAX 1 LIMIT 1 2", "[5 [price 1.5] [price 4]]"},
 	{"AGGREGATE * SORTBY 1 @price FILTER exists(@price)&&@price>1 LIMIT 0 1", "[3 [price 1.5]]"},
-	{"AGGREGATE * LIMIT 0 2 SORTBY 1 @price", "[2 [price 1] [price 1.5]]"},
+	{"AGGREGATE * LIMIT 1 2 SORTBY 2 @price DESC", "[5 [price 4] [price 1.5]]"},
+	{"AGGREGATE * LIMIT 2 3 SORTBY 2 @price DESC MAX 1", "[5 [price 1.5]]"},
+	{"AGGREGATE * LIMIT 0 1 APPLY 7 AS x SORTBY 2 @price DESC", "[5 [x 7 price 4]]"},
+	{"AGGREGATE * LIMIT 0 1 SORTBY 1 @price LIMIT 1 2", "[5 [price 1.5] [price 4]]"},
+	{"AGGREGATE * SORTBY 1 @price LIMIT 0 2 SORTBY 2 @price DESC", "[2 [price 1.5] [price 1]]"},
+	{"AGGREGATE * LIMIT 0 2 GROUPBY 1 @colour LIMIT 0 1 SORTBY 2 @colour DESC", "[2 [colour yellow]]"},
+	{"V2 * LIMIT 0 2 SORTBY 2 @price DESC", "[2 [price 1.5] [price 1]]"},
+	{"TAGVALS colour", "[brown red yellow]"},
 	{"AGGREGATE apple LOAD * APPLY @price+1 AS price", "[1 [price 2.5 name apple colour Red uses pie,juice]]"},
-	{"AGGREGATE apple LOAD 1 name WITHCURSOR COUNT 1", "[[1 [name apple]] 0]"},
+	{"V2 apple|date LOAD 1 name WITHCURSOR COUNT 1", "[[2 [name apple] [name date]] 0]"},
 	{
 		"AGGREGATE * GROUPBY 1 @colour REDUCE AVG 1 @price AS p SORTBY 1 @colour",
 		"[4 [colour brown p 4] [colour red p 2.75] [colour yellow p 1] [colour nil p nan]]",
@@ -251,7 +258,7 @@ func TestTimeout_ReadsOnlyTheOption(t *testing.T) {
 		"timeout timeout 5":    5 * time.Millisecond,
 		"* TIMEOUT 0":          unlimited * time.Millisecond,
 	} {
-		if got := Timeout(false, strings.Fields(line)); got != want {
+		if got := Timeout(Search, strings.Fields(line)); got != want {
 			t.Errorf("Timeout(%q) = %v, want %v", line, got, want)
 		}
 	}
@@ -279,7 +286,7 @@ func FuzzDecodeResult(f *testing.F) {
 	var requests []*Request
 	for i, example := range examples {
 		args := words(f, example.command)
-		r, err := Parse(string(args[0]) == "AGGREGATE", resp.Words(args[1:]), c.schema)
+		r, err := Parse(commands[string(args[0])], resp.Words(args[1:]), c.schema)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -295,7 +302,7 @@ func FuzzDecodeResult(f *testing.F) {
 		w := &resp.Writer{Proto: 2}
 		scope := c.scope()
 		result := r.DecodeResult(message, scope)
-		if scope.Err == nil && r.Reply(w, []*Result{result}, scope) == nil {
+		if scope.Err == nil && r.Reply(w, []*Result{result}, scope, 0) == nil {
 			describe(t, w.Buf)
 		}
 	})

@@ -30,6 +30,12 @@ func (r *Request) NeedsStatistics() bool { return r.score != 0 }
 // Run runs the query and the first stage on one index. The Result stays valid when the index or the
 // documents change.
 func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
+	switch r.command {
+	case Hybrid:
+		return r.runSides(x, scope)
+	case TagValues:
+		return r.listTags(x, scope)
+	}
 	matches, err := x.Match(r.Query, scope)
 	if err != nil {
 		return nil, err
@@ -71,6 +77,7 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 		case first.group != nil:
 			groups.add(e)
 		default:
+			e.trim()
 			best.add(e)
 		}
 	}
@@ -80,6 +87,10 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 		best.prune(e)
 		result.rows = best.rows
 		clear(best.rows[len(best.rows):cap(best.rows)]) // the dropped rows are no longer charged
+		if r.complete != 0 {
+			e.completeFirstPage(best.rows)
+			return result, e.Flush()
+		}
 		for i := 0; i < len(best.rows) && e.Work(1); i++ {
 			e.row = &best.rows[i]
 			e.read(false)
@@ -208,6 +219,9 @@ func (e *execution) merge(results []*Result) (total int, rows []row) {
 		total += result.total
 		rows = append(rows, result.rows...)
 	}
+	if e.fusion != nil {
+		rows = e.fuse(rows)
+	}
 	for i, s := range e.stages {
 		groups := groupTable{grouping: s.group, byKey: map[string]int{}}
 		passed := rows[:0]
@@ -227,7 +241,7 @@ func (e *execution) merge(results []*Result) (total int, rows []row) {
 			rows = groups.rows
 			continue
 		}
-		if i > 0 {
+		if i > 0 && !s.keepsTotal {
 			total = len(passed)
 		}
 		slices.SortFunc(passed, s.order.compare)

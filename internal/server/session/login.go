@@ -15,7 +15,7 @@ type Login struct {
 	session *Session
 
 	User *auth.User // nil: not logged in, or removed
-	// Rights is the value of request.Caller.User: nil for a user with all rights and no password, so
+	// Rights is the value of request.Caller.User: nil if the user default has all rights and no password, so
 	// that a server without users checks nothing.
 	Rights  *auth.User
 	removed bool // the user was removed, so the connection must not become one of default
@@ -46,7 +46,7 @@ func (l *Login) setUser(user *auth.User) {
 	switch {
 	case user == nil:
 		l.Rights = nobody
-	case user.Unrestricted() && !user.NeedsPassword():
+	case user.Unrestricted() && !user.NeedsPassword() && user.Name == auth.DefaultName:
 		l.Rights = nil
 	}
 	s.RequestReusable = false

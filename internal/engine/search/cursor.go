@@ -1,0 +1,250 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/search/definitions"
+	"github.com/prakashpandey/vegadb/internal/search/rows"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// cursorTimeout is how long FT.CURSOR waits for the node that has the cursor.
+const cursorTimeout = 2 * time.Second
+
+// These errors are for clients. Never change them.
+var (
+	errCursorRead   = resp.NewError("Cursor", "not found")
+	errCursorDelete = resp.NewError("Cursor", "does not exist")
+	errCursorNode   = resp.NewError("Cursor", "not found: its node does not answer, so run the query again")
+)
+
+// cursorRead is the state of one FT.CURSOR.
+type cursorRead struct {
+	cursorRequest
+	index definitions.Index // when the cursor was opened
+	saved []string          // the rows of the page
+}
+
+// indexName returns the argument that names a command's index.
+func indexName(cmd *request.Command) string {
+	if cmd.Spec.Tag == command.TagFTCursor {
+		return string(cmd.Args[2])
+	}
+	return string(cmd.Args[1])
+}
+
+// cursorOwner identifies the database and the user of the command.
+func (c *search) cursorOwner() string {
+	user := c.command.Rights().Name
+	if origin := c.command.OnBehalfOf; origin != nil {
+		user = origin.User
+	}
+	return fmt.Sprintf("%d %s", c.database, user)
+}
+
+// localRequest returns the request to run on this node's index.
+func (r *round) localRequest() *rows.Request {
+	switch {
+	case r.action == actionPage:
+		return r.request.Reloading(r.documents)
+	case len(r.documents) > 0:
+		return r.request.Preloading(r.documents)
+	}
+	return r.request
+}
+
+// writeFirstPage finishes an FT.AGGREGATE with WITHCURSOR. As in Redis, only a page that is not full ends a cursor.
+func (c *search) writeFirstPage(r *round) error {
+	page, saved, preload := r.request.FirstPage(r.results, &r.Scope)
+	if err := r.Flush(); err != nil {
+		return err
+	}
+	if preload != nil {
+		c.documents = append(c.documents, preload...)
+		return errOtherPage
+	}
+	if page.Len() < r.request.Cursor.Count {
+		r.request.WritePage(c.w, page, 0)
+		return nil
+	}
+	var self ring.NodeID
+	if t := c.data.Node.Transactions(); t != nil {
+		self = t.Leaders.Self()
+	}
+	opened := &cursor{CursorOptions: r.request.Cursor, owner: c.cursorOwner(), saved: saved}
+	opened.query = varint.AppendStrings(r.definition.Append(nil), c.args)
+	id, err := c.cursors.open(opened, self)
+	if err != nil {
+		return err
+	}
+	r.request.WritePage(c.w, page, int64(id))
+	if c.w.Exceeded() { // the client will not learn the id
+		_, _ = c.askCursor(cursorDelete, &cursorRequest{id: id, owner: opened.owner})
+	}
+	return nil
+}
+
+// executeCursor executes FT.CURSOR READ or DEL.
+func (c *search) executeCursor() error {
+	deletes, err := c.parseCursor()
+	if err != nil {
+		return err
+	}
+	if !deletes {
+		if err = c.fetchPage(); err == nil {
+			c.action = actionPage
+			c.kind = rows.Aggregate
+			return c.run(c.timeout())
+		}
+	}
+	if err == errCursorNode {
+		return err
+	}
+	// An unknown index or a missing right is the more useful error.
+	c.action = actionBarrier
+	if err = cmp.Or(c.run(defaultTimeout), err); err != nil {
+		return err
+	}
+	_, err = c.askCursor(cursorDelete, &c.read.cursorRequest)
+	switch err {
+	case nil:
+		c.w.OK()
+	case errCursorRead:
+		return errCursorDelete
+	}
+	return err
+}
+
+func (c *search) parseCursor() (deletes bool, err error) {
+	a := schema.Arguments{Unread: resp.Words(c.command.Commands[0].Args[1:])}
+	deletes = a.Accept("DEL")
+	if !deletes && !a.Accept("READ") {
+		a.Failf("FT.CURSOR needs READ or DEL")
+	}
+	a.Next("the index")
+	r := cursorRequest{owner: c.cursorOwner(), key: rand.Text()}
+	r.id, err = strconv.ParseUint(a.Next("the cursor"), 10, 64)
+	if err != nil {
+		a.Failf("Bad cursor ID")
+	}
+	for a.More() {
+		switch option := a.Keyword(""); option {
+		case "COUNT":
+			r.count = a.Int(option, 0, math.MaxInt32)
+		case "MAXIDLE": // redis-py can send it. As in Redis, only that of FT.AGGREGATE counts
+			a.Int(option, 0, math.MaxInt32)
+		case request.CursorReadID:
+			r.key = fmt.Sprintf("%.64s", a.Next(option))
+		default:
+			a.Failf("Unknown argument `%.100s`", option)
+		}
+	}
+	c.read = &cursorRead{cursorRequest: r}
+	return deletes, a.Err
+}
+
+// fetchPage gets the query and the next rows of the cursor, for the next round.
+func (c *search) fetchPage() error {
+	read := c.read
+	in, err := c.askCursor(cursorFetch, &read.cursorRequest)
+	if err != nil {
+		return err
+	}
+	read.start = in.Int()
+	read.count = in.Int()
+	read.index = definitions.Index{Name: string(in.Bytes()), Args: in.Strings()}
+	c.args = in.Strings()
+	read.saved = in.Strings()
+	c.documents = rows.KeysOf(read.saved)
+	return in.Err()
+}
+
+// writeNextPage finishes an FT.CURSOR READ.
+func (c *search) writeNextPage(r *round) error {
+	read := c.read
+	// The rights were checked for the current definition, which only FT.ALTER may have extended.
+	args := r.definition.Args
+	args = args[:min(len(args), len(read.index.Args))]
+	if r.definition.Name != read.index.Name || !slices.Equal(args, read.index.Args) {
+		return errCursorRead
+	}
+	page := r.request.NextPage(read.saved, r.results, &r.Scope)
+	if err := r.Flush(); err != nil {
+		return err
+	}
+	id := int64(read.id)
+	switch start := read.start; {
+	case len(read.saved) < read.count:
+		id = 0
+	case page.Len() == 0: // a client could take an empty page for the end
+		read.skip += read.count
+		if err := c.fetchPage(); err != nil || read.start == start {
+			return cmp.Or(err, errOtherPage)
+		}
+		return c.restartRead()
+	}
+	length := len(c.w.Buf)
+	r.request.WritePage(c.w, page, id)
+	if c.w.Exceeded() {
+		return nil // the client gets an error, and can ask for fewer rows
+	}
+	in, err := c.askCursor(cursorAdvance, &read.cursorRequest)
+	if err == nil && in.Bool() {
+		return nil
+	}
+	c.w.Truncate(length)
+	if err != nil {
+		return err
+	}
+	return c.restartRead()
+}
+
+// restartRead prepares another round, after a concurrent read has taken the rows.
+func (c *search) restartRead() error {
+	c.read.skip = 0
+	return cmp.Or(c.fetchPage(), errOtherPage)
+}
+
+// askCursor sends a request to the node that has a cursor, and returns the answer.
+func (s *Service) askCursor(operation int, r *cursorRequest) (*exchange.Reader, error) {
+	body := r.encode(operation)
+	if answer, err := s.cursors.serve(exchange.NewReader(body)); len(answer) > 0 {
+		return exchange.NewReader(answer), err
+	}
+	failure := errCursorRead
+	t := s.data.Node.Transactions()
+	if t == nil || t.Meta.View() == nil {
+		return nil, failure
+	}
+	for _, member := range t.Meta.View().Members {
+		if hashOfNode(member.ID) != r.id>>randomBits || !t.Network.Supports(member.ID, clusterversion.V3) {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(s.data.Ctx, cursorTimeout)
+		call := t.Exchange.Start(exchange.Request{Kind: exchange.Cursor, To: member.ID, Body: body})
+		answer, err := call.Wait(ctx)
+		call.Drop()
+		cancel()
+		if len(answer) > 0 {
+			return exchange.NewReader(answer), nil
+		}
+		if err != nil {
+			failure = errCursorNode
+		}
+	}
+	return nil, failure
+}

@@ -1,0 +1,51 @@
+package rows
+
+import (
+	"strings"
+	"testing"
+)
+
+const origin = ` PARAMS 2 q "\x00\x00\x00\x00\x00\x00\x00\x00"`
+
+func TestHybrid_RanksAfterMergingTheNodes(t *testing.T) {
+	one, five := randomCluster(t, 1, 300), randomCluster(t, 5, 300)
+	for _, options := range []string{
+		"", "COMBINE RRF", "KNN 4 K 30 EF_RUNTIME 10 FILTER @g:{w1} YIELD_SCORE_AS s LIMIT 3 40",
+		"RANGE 4 RADIUS 9 EPSILON 0.01 COMBINE RRF 4 WINDOW 7 CONSTANT 1 LOAD *",
+		"COMBINE LINEAR 6 ALPHA 0.3 BETA 0.7 YIELD_SCORE_AS s LOAD 2 @t @__key FILTER @s>0.2",
+		"GROUPBY 1 @g REDUCE MAX 1 @__score AS best SORTBY 2 @best DESC",
+	} {
+		line := "HYBRID SEARCH '(~@t:(w1 | w2) AND @n:[0 50])' SCORER BM25STD VSIM @v $q " + options + origin
+		if got, want := five.do(t, line), one.do(t, line); got != want || !strings.Contains(got, " results [[") {
+			t.Errorf("%s = %s on five nodes, and %s on one; want the same rows", line, got, want)
+		}
+	}
+}
+
+func TestHybrid_ObeysOrRefusesEachOption(t *testing.T) {
+	c := newCluster(t, 2, "SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE")
+	c.add("a", "t", "red", "v", vectorOf(0, 1))
+	c.add("b", "t", "blue", "v", vectorOf(2, 0))
+	for options, want := range map[string]string{
+		"@v $q YIELD_SCORE_AS s LOAD 1 @t":                             "[[s 0.5 t red] [s 1 t blue]]",
+		"@v $q YIELD_SCORE_AS s FILTER @s>0.5 LOAD 1 @s":               "[[s 1]]",
+		"@v $q COMBINE RRF 4 CONSTANT 0 YIELD_SCORE_AS s":              "[[__key a s 1.5] [__key b s 1]]",
+		"@v $q COMBINE RRF 4 CONSTANT 0 WINDOW 1 LOAD 3 @__score AS s": "[[s 1] [s 1]]",
+		"@v $q FILTER 3 red POLICY ADHOC LOAD 1 @t":                    "[[t red]]",
+		"@v $q LOAD 1 @t LIMIT 0 1 APPLY 7 AS x":                       "total_results 2 results [[t red x 7]]",
+		"@t $q":                                                        "needs a VECTOR field",
+		"@v $missing":                                                  "No such parameter",
+		"@v short":                                                     "blob size",
+		"@v $q RANGE 0":                                                "needs a RADIUS",
+		"@v $q KNN 1 K":                                                "missing argument for K",
+		"@v $q COMBINE RRF 2 ALPHA 1":                                  "Unknown argument `ALPHA`",
+		"@v $q YIELD_SCORE_AS t":                                       "already exists",
+		"@v $q FILTER '*=>[KNN 1 @v $q]'":                              "cannot have KNN",
+		"@v $q WITHCURSOR":                                             "not supported",
+	} {
+		line := "HYBRID SEARCH red VSIM " + options + ` PARAMS 2 q "\x00\x00\x80\x3f\x00\x00\x00\x00"`
+		if got := c.do(t, line); !strings.Contains(got, want) {
+			t.Errorf("VSIM %s = %s, want %s", options, got, want)
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package rows
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/query"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// CursorOptions are the options of WITHCURSOR.
+type CursorOptions struct {
+	Count   int // rows of a page; 0: there is no cursor
+	MaxIdle time.Duration
+}
+
+// As in Redis.
+const (
+	defaultPageRows = 1000
+	maxIdle         = 5 * time.Minute
+)
+
+func (p *parser) parseCursor() {
+	p.withCursor = true
+	var count int
+	var idle time.Duration
+	for {
+		if p.Accept("COUNT") {
+			count = p.Int("COUNT", 0, unlimited)
+		} else if p.Accept("MAXIDLE") {
+			idle = time.Duration(p.Int("MAXIDLE", 0, unlimited)) * time.Millisecond
+		} else {
+			break
+		}
+	}
+	switch p.command {
+	case Aggregate:
+		p.Cursor = CursorOptions{cmp.Or(count, defaultPageRows), min(cmp.Or(idle, maxIdle), maxIdle)}
+	case Hybrid:
+		p.Fail(schema.Unsupported("WITHCURSOR in FT.HYBRID"))
+	}
+}
+
+// planPages makes Run leave out the values that a later page can read from its documents.
+func (p *parser) planPages() {
+	for _, key := range p.stages[0].order.keys {
+		p.columns[key.column].merged = true
+	}
+	for i := range p.columns {
+		c := &p.columns[i]
+		c.merged = c.merged || c.ofQuery
+		c.early = c.early || c.merged
+	}
+	p.complete = p.addColumn(column{})
+}
+
+// trim drops the values of the current row that only its page needs, if rows are loaded page by page.
+func (e *execution) trim() {
+	if e.complete == 0 {
+		return
+	}
+	for i := range e.columns {
+		if !e.columns[i].merged {
+			e.row.values[i] = value{}
+		}
+	}
+}
+
+// completeFirstPage gives all values to the rows of this node that are likely to be on the first page.
+func (e *execution) completeFirstPage(rows []row) {
+	first := e.stages[0]
+	slices.SortFunc(rows, first.order.compare)
+	for i := 0; i < len(rows) && e.Work(1); i++ {
+		if i < e.Cursor.Count || e.preload[rows[i].key] {
+			e.row = &rows[i]
+			e.read(true)
+			e.evaluate(first.formulas)
+			e.read(false)
+			e.row.values[e.complete] = value{kind: null}
+		}
+	}
+}
+
+// Preloading returns a copy of a request with a cursor, which also loads the documents with these keys.
+func (r *Request) Preloading(keys []string) *Request {
+	preloading := *r
+	preloading.preload = map[string]bool{}
+	for _, key := range keys {
+		preloading.preload[key] = true
+	}
+	return &preloading
+}
+
+// Page has the rows of one reply.
+type Page struct {
+	total int
+	rows  []row
+}
+
+// Len returns the number of rows.
+func (p Page) Len() int { return len(p.rows) }
+
+// FirstPage merges the results of a request with a cursor. It returns the first page, and the other rows in their
+// saved form. The caller checks scope.Flush.
+//
+// An offset or a later stage can put rows on the page that their nodes have not loaded. Then FirstPage only returns
+// the keys for Preloading, and the caller runs the query again. They include a margin for concurrent writes.
+func (r *Request) FirstPage(results []*Result, scope *index.Scope) (page Page, saved, preload []string) {
+	e := &execution{Request: r, Scope: scope}
+	total, rows := e.merge(results)
+	n := min(r.Cursor.Count, len(rows))
+	isTrimmed := func(x row) bool { return x.values[r.complete].kind == absent }
+	if r.complete != 0 && slices.ContainsFunc(rows[:n], isTrimmed) {
+		for _, row := range rows[:min(2*n, len(rows))] {
+			preload = append(preload, row.key)
+		}
+		return Page{}, nil, preload
+	}
+	var encoded []byte
+	for i := n; i < len(rows) && e.Hold(len(encoded)); i++ {
+		encoded = varint.AppendBytes(encoded[:0], rows[i].key)
+		for j, v := range rows[i].values {
+			if !r.isSaved(j) {
+				v = value{}
+			}
+			encoded = appendValues(encoded, v)
+		}
+		saved = append(saved, string(encoded))
+	}
+	return Page{total, rows[:n]}, saved, nil
+}
+
+// isSaved reports whether a cursor keeps the values of a column.
+func (r *Request) isSaved(i int) bool {
+	if isGroup := r.complete == 0; isGroup {
+		return r.visible[r.columns[i].name] == i
+	}
+	return r.columns[i].ofQuery
+}
+
+// KeysOf returns the keys of saved rows.
+func KeysOf(saved []string) (keys []string) {
+	for _, encoded := range saved {
+		in := varint.Reader{Unread: []byte(encoded)}
+		keys = append(keys, string(in.Bytes()))
+	}
+	return keys
+}
+
+// Reloading returns the request that reads the documents of a later page. Pass its results to NextPage.
+func (r *Request) Reloading(keys []string) *Request {
+	q := &query.Query{Root: &query.Node{Op: query.All}, InKeys: []string{}}
+	if r.complete != 0 {
+		q.InKeys = append(q.InKeys, keys...)
+	}
+	return r.derive(q, &stage{limit: unlimited})
+}
+
+// NextPage returns saved rows with the current values of their documents, and leaves out the documents that are gone.
+// The caller checks scope.Flush.
+func (r *Request) NextPage(saved []string, results []*Result, scope *index.Scope) (page Page) {
+	e := &execution{Request: r, Scope: scope}
+	current := map[string][]value{}
+	for _, result := range results {
+		for _, row := range result.rows {
+			current[row.key] = row.values
+		}
+	}
+	for i := 0; i < len(saved) && e.workOnRow(); i++ {
+		in := &varint.Reader{Unread: []byte(saved[i])}
+		e.row = &row{key: string(in.Bytes()), values: e.decodeValues(in, len(r.columns), 0)}
+		if in.Failed || len(in.Unread) > 0 {
+			e.Failf("the rows of the cursor do not fit its index any more: run the query again")
+		} else if r.complete == 0 || e.refresh(current[e.row.key]) {
+			page.rows = append(page.rows, *e.row)
+		}
+	}
+	page.total = len(page.rows)
+	return page
+}
+
+// refresh fills the current row from the values of its document, and reports whether there are any. A row that no
+// longer passes a FILTER stays, but lacks the values that are computed after that FILTER.
+func (e *execution) refresh(values []value) bool {
+	if values == nil {
+		return false
+	}
+	for i, v := range values {
+		if !e.isSaved(i) {
+			e.row.values[i] = v
+		}
+	}
+	for _, s := range e.stages {
+		if !e.evaluate(s.formulas) {
+			break
+		}
+	}
+	return true
+}

@@ -1,0 +1,37 @@
+package rows
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// planTagValues returns the Request of FT.TAGVALS. Its rows have a tag as their key.
+func planTagValues(f *schema.Field) (*Request, error) {
+	switch {
+	case f == nil:
+		return nil, resp.Err("No such field")
+	case f.Kind != schema.Tag:
+		return nil, resp.Err("Not a tag field")
+	}
+	return &Request{command: TagValues, tags: f, columns: make([]column, 1), stages: []*stage{{limit: unlimited}}}, nil
+}
+
+func (r *Request) listTags(x *index.Index, scope *index.Scope) (*Result, error) {
+	result := &Result{}
+	values := make([]value, len(r.columns))
+	for _, tag := range x.Tags(r.tags, scope) {
+		result.rows = append(result.rows, row{key: tag, values: values})
+	}
+	return result, scope.Flush()
+}
+
+func writeTags(w *resp.Writer, sorted []row) {
+	sorted = slices.CompactFunc(sorted, func(a, b row) bool { return a.key == b.key })
+	w.Set(len(sorted))
+	for _, row := range sorted {
+		w.BulkString(row.key)
+	}
+}

@@ -1,0 +1,181 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const (
+	exportItems = "FT.AGGREGATE items * LOAD 1 @body SORTBY 1 @n MAX 100 WITHCURSOR COUNT 2"
+	hybridItems = "FT.HYBRID items SEARCH @n:[7,7] VSIM @v $q KNN 2 K 2 LOAD 1 @body PARAMS 2 q A"
+)
+
+// createItems creates an index of 20 documents.
+func createItems(c *resptest.Client) {
+	expectAll(c, "FT.CREATE items PREFIX 1 item: SCHEMA n NUMERIC g TAG "+
+		"v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2", "OK")
+	for i := range 20 {
+		expectAll(c, fmt.Sprintf("HSET item:%d n %[1]d body b%[1]d g g%d v %c", i, i%3, 'A'+i), "4")
+	}
+}
+
+// rowsOf returns the values in each row of a RESP3 reply.
+func rowsOf(reply resp.Value) (rows []string) {
+	for _, row := range reply.Field("results").Elements {
+		var values []string
+		for pair := range slices.Chunk(row.Field("extra_attributes").Elements, 2) {
+			values = append(values, string(pair[1].Bulk))
+		}
+		rows = append(rows, strings.Join(values, "/"))
+	}
+	return rows
+}
+
+func valuesOfReplies(c *resptest.Client, lines ...string) (values []resp.Value) {
+	c.T.Helper()
+	var commands [][]string
+	for _, line := range lines {
+		commands = append(commands, strings.Fields(line))
+	}
+	for i, reply := range c.Pipeline(commands) {
+		v, _ := resp.ParseValue([]byte(reply))
+		if len(v.Elements) < 2 {
+			c.T.Fatalf("%s = %q, want rows", lines[i], reply)
+		}
+		values = append(values, v)
+	}
+	return values
+}
+
+// readPage returns the rows of a page, and the command that reads the next page, if there is one.
+func readPage(c *resptest.Client, line string) (rows []string, next string) {
+	c.T.Helper()
+	reply := valuesOfReplies(c, line)[0].Elements
+	if reply[1].N != 0 {
+		next = fmt.Sprint("FT.CURSOR READ items ", reply[1].N)
+	}
+	return rowsOf(reply[0]), next
+}
+
+func expectPage(c *resptest.Client, line string, want ...string) (next string) {
+	c.T.Helper()
+	got, next := readPage(c, line)
+	if !slices.Equal(got, want) {
+		c.T.Fatalf("%s = %q, want %q", line, got, want)
+	}
+	return next
+}
+
+func TestSearchCursor_GivesTheRowsOfOneReplyAtAnyNodeAndRouter(t *testing.T) {
+	withPool(t, func(p *pool) {
+		all := p.dialAll()
+		createItems(all[0])
+		for i, query := range []string{
+			"* LOAD *", "@g:{g1} ADDSCORES LOAD 2 @body @__key", "* LOAD 1 @body LIMIT 11 6 SORTBY 2 @n DESC",
+			"* LOAD 1 @body APPLY upper(@body) AS u FILTER @n>2", "* GROUPBY 1 @n REDUCE COUNT 0 AS c",
+			"* LOAD 1 @body SORTBY 1 @n MAX 99 FILTER @n>12 APPLY @n*2 AS d",
+			"*=>[KNN,15,@v,$q] LOAD 1 @body SORTBY 2 @n DESC PARAMS 2 q A DIALECT 2",
+		} {
+			query = "FT.AGGREGATE items " + query
+			want := rowsOf(valuesOfReplies(all[0], query)[0])
+			for next := query + " WITHCURSOR COUNT 3"; next != "" || len(want) > 0; i++ {
+				n := min(3, len(want))
+				next = expectPage(all[i%len(all)], next, want[:n]...)
+				want = want[n:]
+			}
+		}
+		for _, c := range all {
+			expectAll(c, "FT.TAGVALS items g", "g0 g1 g2", hybridItems, "~3 results body b0 body b7 body b1")
+		}
+	}, func(c *vegadb.Config) { c.Replicas = 1 })
+}
+
+func TestSearchCursor_KeepsItsKeysAndShowsCurrentValues(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
+		c := dialRESP3(t, addr)
+		createItems(c)
+		next := expectPage(c, exportItems, "b0/0", "b1/1")
+		expectAll(c, "DEL item:2 item:3 item:4", "3", "HSET item:5 n 99 body new", "0", "HSET item:x n 6", "1")
+		expectPage(c, next, "new/99")
+		expectAll(c, "FT.ALTER items SCHEMA ADD body TEXT", "OK")
+		expectPage(c, next+" COUNT 1", "b6/6")
+		for i, reply := range valuesOfReplies(c, slices.Repeat([]string{next}, 10)...) {
+			if got, want := fmt.Sprint(rowsOf(reply.Elements[0])), fmt.Sprintf("[b%d/%[1]d]", 7+i); got != want {
+				t.Errorf("read %d of a pipeline = %s, want %s", i, got, want)
+			}
+		}
+		expectAll(c, "FT.DROPINDEX items", "OK", "FT.CREATE items SCHEMA n NUMERIC", "OK", next, "Cursor not found")
+	})
+}
+
+func TestSearchCursor_BelongsToItsUserAndExpires(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		admin := dialRESP3(t, node, "ACL SETUSER open on nopass ~* &* +@all", "ACL SETUSER app on >a %R~item:* +@read")
+		createItems(admin)
+		app := logInAsApp(t, addr)
+		next := expectPage(app, exportItems+" MAXIDLE 60000", "b0/0", "b1/1")
+		expectAll(admin, next, "Cursor not found", strings.Replace(next, "READ", "DEL", 1), "Cursor does not exist")
+		expectAll(admin, "ACL SETUSER app resetkeys %R~item:1*", "OK")
+		expectAll(app, next, "~NOPERM", "FT.TAGVALS items g", "~NOPERM", hybridItems, "~NOPERM")
+		expectAll(admin, "ACL SETUSER app %R~item:*", "OK")
+		expectPage(logInAsApp(t, node), next, "b2/2", "b3/3")
+
+		next = expectPage(admin, exportItems+" MAXIDLE 500", "b0/0", "b1/1")
+		expectAll(dialRESP3(t, addr, "AUTH open any"), next, "Cursor not found")
+		time.Sleep(600 * time.Millisecond) // of simulated time
+		expectAll(admin, next, "Cursor not found")
+	})
+}
+
+func TestSearchCursor_EndsWithItsNode(t *testing.T) {
+	withPool(t, func(p *pool) {
+		all := p.dialAll()
+		createItems(all[0])
+		lost := expectPage(all[0], exportItems, "b0/0", "b1/1")
+		kept := expectPage(all[1], exportItems+patiently, "b0/0", "b1/1")
+		p.must(p.Stop(p.t.Context(), 0))
+		expectAll(all[2], lost, "~Cursor not found")
+		expectPage(all[2], kept, "b2/2", "b3/3")
+		restarted, err := p.Restart(0)
+		p.must(err)
+		p.must(restarted.WaitReady(p.t.Context()))
+		expectAll(all[2], lost, "~Cursor not found")
+	})
+}
+
+func TestSearchCursor_ExportsMoreThanItsLimitsAndSkipsNoRows(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		node := vegadbtest.Start(t, func(c *vegadb.Config) {
+			c.MaxValueBytes = 1 << 20
+			c.OutputLimit = 4 << 20
+			c.BufferLimit = 8 << 20
+		})
+		c := dialRESP3(t, node.Addr())
+		createItems(c)
+		for i := range 20 {
+			c.Pipeline([][]string{{"HSET", fmt.Sprint("item:", i), "body", strings.Repeat("x", 500_000)}})
+		}
+		rows, next := readPage(c, exportItems)
+		expectAll(c, next+" COUNT 9", "~-limit")
+		readPage(c, next+" READID lost") // as if the reply had not reached a router
+		for next += " READID lost"; next != ""; {
+			var page []string
+			page, next = readPage(c, next)
+			rows = append(rows, page...)
+		}
+		if len(rows) != 20 {
+			t.Errorf("the export has %d rows, want 20", len(rows))
+		}
+	})
+}
