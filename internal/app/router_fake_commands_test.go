@@ -40,7 +40,8 @@ func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 	commands, inTransaction := commandsOf(f.t, req)
 	var replies [][]byte
 	writes := slices.ContainsFunc(commands, func(args []string) bool { return !isRead(args) })
-	isQuery := func(arg string) bool { return arg == "FT.SEARCH" || arg == "FT.AGGREGATE" || arg == "FT.INFO" }
+	queries := strings.Fields("FT.SEARCH FT.AGGREGATE FT.HYBRID FT.TAGVALS FT.CURSOR FT.INFO")
+	isQuery := func(arg string) bool { return slices.Contains(queries, arg) }
 	if len(commands) == 1 && slices.ContainsFunc(commands[0], isQuery) { // inside VEGA AS
 		writes = false
 	}
