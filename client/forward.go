@@ -104,7 +104,8 @@ type detached struct {
 	lane    uint32
 	inOrder bool // later requests must not overtake it, as they do with a large frame
 	// extraTicks is how much longer the call may wait for a node that is alive: see rawclient.PatientReceiver.
-	extraTicks int
+	extraTicks    int
+	behindBulkJob bool // see sweeper.allowForBulkJob
 }
 
 // MaxOrderedBytes is the size of a body up to which the proxies of this module keep the order of requests.

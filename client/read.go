@@ -135,6 +135,7 @@ func (r *reader) complete(count int) error {
 		if err := cl.fill(r.frames[i], &r.scratch); err != nil && failed == nil {
 			failed = err
 		}
+		cn.link.node.client.noteBulkJob(cl)
 		cl.complete()
 	}
 	// Frames point into the buffer. Clear them, so that a replaced large buffer can be freed.

@@ -24,7 +24,8 @@ type sweeper struct {
 	timeoutTicks uint32        // Options.Timeout in ticks; 0: none
 	now          atomic.Uint32 // number of ticks so far
 	awake        atomic.Bool
-	wake         chan struct{} // capacity 1
+	wake         chan struct{}              // capacity 1
+	bulk         atomic.Pointer[bulkNotice] // the latest; nil: none
 }
 
 const (
@@ -142,11 +143,13 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	silent := cn.silent.Load()
 	sharedInUse := false
 	patient := false
+	unexplained := false
 	alive := cn.reads.Load() != cn.lastSeen
 	cn.mu.Lock()
 	busy = cn.inFlight > 0
 	late := cn.endCalls(func(cl *call) retry.Outcome {
 		sharedInUse = sharedInUse || cl.sharesContext
+		unexplained = client.sweeper.allowForBulkJob(cl, now) || unexplained
 		extends := cl.detached.extraTicks > 0 && cl.state == callSent
 		if extends {
 			cl.detached.extraTicks--
@@ -171,7 +174,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	}
 	cn.mu.Unlock()
 	wake(late)
-	if patient && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2 {
+	if unexplained || (patient && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
 		cn.sendProbe()
 	}
 	if busy {

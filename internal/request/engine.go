@@ -71,6 +71,7 @@ type Engine interface {
 	LeadersChanged()
 
 	ScriptOverdue(anywhere bool) bool
+	BulkWait() time.Duration
 	UndoneAttempts() uint64
 	KillScript(function bool) error
 	LargestScript() (evict func(), most, ending int64)

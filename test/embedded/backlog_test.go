@@ -69,3 +69,50 @@ func TestBacklog_AScriptOnMuchDataOutlastsTheProxyTimeout(t *testing.T) {
 		resptest.Check(t, run(c), 1)
 	})
 }
+
+func TestBacklog_CommandsWaitForAScriptThatHasReservedTheirKey(t *testing.T) {
+	t.Parallel()
+	// The script reads the slow key that KEYS[1] names. A change of that name makes it reserve its keys.
+	const source = `for i = 0, 29 do redis.call('GET', '{a}' .. i) end
+		redis.call('RPUSH', KEYS[2], 'job')
+		redis.call('LLEN', redis.call('GET', KEYS[1]))
+		return 1`
+	for _, queue := range []string{"{a}queue", "{b}queue"} {
+		bubble.Test(t, func(t *testing.T) {
+			cluster := vegadbtest.StartCluster(t, 3, withSlowKeys(t), func(c *vegadb.Config) { c.Partitions = 2 })
+			router := inprocess.StartRouter(t, cluster.Addrs())
+			c := resptest.Dial(t, cluster.Addrs()[0])
+			for i := range 30 {
+				c.Want(500_001, "SETRANGE", fmt.Sprint("{a}", i), 500_000, "x")
+			}
+			first := newSlowKey("{a}")
+			second := newSlowKey("{a}")
+			c.Want("+OK", "SET {a}name", first.name)
+			bulk := resptest.Dial(t, router.Addr())
+			bulk.Send("EVAL", source, 2, "{a}name", queue)
+			first.whileRead(t, "the first run", func() {
+				time.Sleep(time.Second)
+				c.Want("+OK", "SET {a}name", second.name)
+			})
+
+			var waiting []*resptest.Client
+			second.whileRead(t, "the second run", func() {
+				for _, addr := range slices.Concat(cluster.Addrs(), []string{router.Addr()}) {
+					for _, line := range []string{"RPUSH $q job", "LMOVE $q {a}queue LEFT LEFT", "BLMOVE $q $q LEFT LEFT 1"} {
+						other := resptest.Dial(t, addr)
+						other.Send(strings.ReplaceAll(line, "$q", queue))
+						waiting = append(waiting, other)
+					}
+				}
+				c.Want("+OK", "MSET {a}unrelated 1 {b}unrelated 1")
+				time.Sleep(3 * requestTimeout)
+			})
+			resptest.Check(t, awaitReply(bulk), 1)
+			for i, other := range waiting {
+				if reply := awaitReply(other); strings.HasPrefix(reply, "-") {
+					t.Errorf("command %d on %s has failed: %s", i, queue, reply)
+				}
+			}
+		})
+	}
+}

@@ -16,9 +16,9 @@ redis.call('ZREMRANGEBYRANK', KEYS[1], 0, #due - 1)
 for first = 1, #due, 100 do redis.call('RPUSH', KEYS[2], unpack(due, first, first + 99)) end
 return due`
 
-func TestFullContainer_MovesABacklogOrWritesNothing(t *testing.T) {
+func movesABacklogOrWritesNothing(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprint("backlog-", nodes), func(t *testing.T) {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			servers := clustertest.Start(t, clustertest.Options{
 				Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Prefix: inCgroups(t, 512*mib),
 			})

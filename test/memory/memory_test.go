@@ -69,6 +69,10 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 			t.Run("three", onNodes(3))
 		})
 	}
+	t.Run("backlog", func(t *testing.T) {
+		rows++
+		movesABacklogOrWritesNothing(t)
+	})
 	if rows == 0 {
 		t.Error("the pattern selects no row")
 	}

@@ -1,9 +1,12 @@
 package optimistic
 
 import (
+	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // A bulk job works through much data, like a script that retries 200,000 failed jobs of a queue. Often no other
@@ -56,11 +59,59 @@ func (b *batch) extraTime() time.Duration {
 	return extra
 }
 
+// restartEarly reports whether the first attempt of a bulk job across partitions should end now, because another
+// write has changed one of its first keys. These are usually the lists of a queue. The next attempt reserves only
+// the keys so far, which saves most of a run and a refused commit.
+func (b *batch) restartEarly() bool {
+	const firstKeys = 64
+	j := b.ws.job
+	if !b.isBulk || j.scope != Coordinated || j.conflicts > 0 || b.ws.writes == 0 {
+		return false
+	}
+	if !slices.ContainsFunc(b.used[:min(len(b.used), firstKeys)], b.hasNewerVersion) {
+		return false
+	}
+	j.conflicts++
+	j.restartedEarly = true
+	return true
+}
+
+func (b *batch) hasNewerVersion(k usedKey) bool {
+	if !b.runner.Leadership.HasReplica(k.Partition) {
+		return false
+	}
+	stripe := k.Stripe()
+	stripe.Lock()
+	defer stripe.Unlock()
+	var e store.Entry
+	return dataset.LiveVersion(k.KeyLocation, []byte(k.key), &e, b.ws.now) > k.version
+}
+
 func (b *batch) endBulk() {
 	b.budget.refreshes = 0
 	if b.isBulk {
 		b.runner.bulkJobs.Add(-1)
 		b.runner.bulkEnded.Store(time.Now().UnixNano())
+	}
+}
+
+// BulkWait returns how much longer than usual a proxy should wait for this node. It is 0 unless a bulk job or a
+// large commit may be delaying other requests.
+func (e *Runner) BulkWait() time.Duration {
+	committing := time.Now().UnixNano() < e.largeCommitEnds.Load()
+	if !committing && e.bulkJobs.Load() == 0 && !e.reservations.HasExtraTime() {
+		return 0
+	}
+	const runs = 2 // the first one often ends with a conflict
+	return runs * e.Live.Current().BulkTimeout
+}
+
+// expectLargeCommit estimates until when this node's replicas are busy with entries of some size. The job's end
+// does not show that, because they may apply the entries later.
+func (e *Runner) expectLargeCommit(entryBytes int) {
+	duration := min(time.Duration(entryBytes)*timePerByte, e.Live.Current().BulkTimeout)
+	if end := time.Now().Add(duration).UnixNano(); end > e.largeCommitEnds.Load() { // either end of a race will do
+		e.largeCommitEnds.Store(end)
 	}
 }
 
@@ -73,7 +124,7 @@ func (b *batch) waiveDeadline() {
 	}
 	arrived := j.deadline.Add(-j.runTime())
 	waited := b.runner.bulkEnded.Load() > arrived.UnixNano() || (j.waitsFor != nil && j.waitsFor.Extra > 0)
-	if b.isBulk || waited {
+	if waited || b.runner.BulkWait() > 0 {
 		j.deadline = time.Time{}
 		j.timeLimit = j.runTime()
 	}
@@ -114,8 +165,10 @@ func (b *batch) finalEntries(
 	release, err = e.Node.Transactions().ReserveMemory(e.Ctx, parts)
 	if err != nil {
 		release()
+		return nil, nil, err
 	}
-	return parts, release, err
+	e.expectLargeCommit(size)
+	return parts, release, nil
 }
 
 // chargeCommit frees the copies of the keys, and charges the memory for entries of this size. The memory of the
@@ -157,6 +210,9 @@ func (e *Runner) reserveForReplica(entryBytes int) (release func(), err error) {
 	memory.account.Open(e.Buffers)
 	if n := e.memoryOfEntries(entryBytes); n > 0 {
 		err = memory.Take(n + entryBytes) // with the data that the entries add
+	}
+	if err == nil {
+		e.expectLargeCommit(entryBytes)
 	}
 	return memory.account.Close, err
 }

@@ -28,6 +28,7 @@ type crossPartitionState struct {
 	delay          *remote.Delay // nil if the job can run
 	timeouts       int
 	refusals       int
+	restartedEarly bool // see batch.restartEarly
 	deadlineIsNear bool // see isDelayed
 }
 
@@ -79,7 +80,8 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 			return false
 		}
 		answered := delay.Ended() && !delay.Failed()
-		if answered && j.timeouts <= maxTimeouts {
+		costly := j.earned >= minBulkTime // a retry by its client would have to discover all its keys again
+		if (answered || costly) && j.timeouts <= maxTimeouts {
 			return false
 		}
 		c.runner.endJobs([]*job{j}, nil, 0, delay.Failure)

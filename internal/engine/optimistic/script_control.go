@@ -59,6 +59,9 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	if pastDeadline || (j.timeLimit > 0 && took > j.timeLimit) {
 		return errTooLate
 	}
+	if b.restartEarly() {
+		return errPostponed
+	}
 	timeout := time.Duration(s.timeout.Load())
 	if b.runsLong() || took > timeout {
 		if err := b.noteSlow(); err != nil {

@@ -138,6 +138,16 @@ func (t *Table) HasKeysOf(partition *partition.Partition) bool {
 	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Partition == partition && !k.Ended() })
 }
 
+// HasExtraTime reports whether any reservation has Keys.Extra.
+func (t *Table) HasExtraTime() bool {
+	if !t.Active() {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Extra > 0 })
+}
+
 // Ahead returns the keys for which a reservation waits, and for how long the oldest of them has been reserved.
 func (t *Table) Ahead(own *Keys) (keys map[string]bool, age time.Duration) {
 	t.mu.Lock()

@@ -31,7 +31,7 @@
 //
 // # Order of locks
 //
-//	the partition's lock → Track.mu
+//	the partition's lock → Track.mu → burst.mu
 //	Recorder.trimming → Track.io → Track.mu
 //	Track.sealing → Track.io
 //

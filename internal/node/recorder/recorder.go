@@ -66,6 +66,7 @@ type Recorder struct {
 	holds []changelog.RetentionHold // guarded by mu; likewise. Changes also need trimming
 
 	requests requests
+	burst    burst
 
 	running   atomic.Bool  // recovery is over
 	buffered  atomic.Int64 // bytes

@@ -175,6 +175,17 @@ func TestGap_IsKnownWhateverItsCause(t *testing.T) {
 	}
 }
 
+func TestGap_DoesNotFollowOneWriteThatExceedsTheBuffers(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), func(o *Options) { o.BufferBytes = 2 * largeBytes })
+	large := make([]byte, 4*largeBytes)
+	g.put(1, large)
+	g.put(3, key)
+	g.put(1, large) // the buffers still have a limit
+	g.track.Flush()
+	g.put(1, key)
+	g.expect(Range{0, 4}, Range{5, 6})
+}
+
 func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	g.put(3, key)

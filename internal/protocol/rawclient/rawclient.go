@@ -24,6 +24,8 @@ type API interface {
 	ForwardMessage(
 		ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 	) (receivers int64, err error)
+	// BulkWait returns the request.Engine.BulkWait that a node has reported in the last few seconds, or 0.
+	BulkWait() time.Duration
 }
 
 // Receiver takes the outcome of Send.
@@ -62,7 +64,7 @@ type Patience struct {
 
 type patienceKey struct{}
 
-// WithPatience returns a context for Forward. ctx must have a deadline.
+// WithPatience returns a context for Forward, which also needs a deadline.
 func WithPatience(ctx context.Context, p Patience) context.Context {
 	return context.WithValue(ctx, patienceKey{}, p)
 }

@@ -124,7 +124,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch, wire.OpHistory:
 		return s.serveQuery(req)
 	case wire.OpPing:
-		s.writeReply(req.Body)
+		s.servePing(req)
 		return nil
 	case wire.OpStats:
 		return serveStats(s, req)
@@ -212,4 +212,18 @@ func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	if !isGetOrPut || decodeOp(op, req.Op, req.OpFlags, req.Body, s.limits) != nil {
 		*op = request.Op{}
 	}
+}
+
+// servePing echoes the body, and tells proxies of a bulk job.
+func (s *frontEnd) servePing(req *wire.Request) {
+	var head wire.Response
+	if s.conn.Ready && s.shared.Engine != nil {
+		head.RetryAfterMs = uint32(s.shared.Engine.BulkWait().Milliseconds())
+	}
+	if head.RetryAfterMs > 0 {
+		head.Flags = wire.ReplyRetryAfter
+	}
+	start := len(s.out.Buf)
+	s.out.Buf = append(s.out.Buf, req.Body...)
+	s.finishFrame(&s.id, &head, start)
 }

@@ -43,6 +43,7 @@ type attempts struct {
 	count            int
 	retriable        bool // another attempt may get another answer than the last one
 	needsCoordinator bool // the last reply was NEEDS_COORDINATOR
+	keyReserved      bool // the last reply was request.ErrKeyReserved
 	streamed         bool // the last attempt has named a predecessor
 	// viaCoordinator is set if the last attempt has gone to the coordinator although one partition could
 	// execute it: see changesDestinationOften. failedViaCoordinator is set once such an attempt has failed.
@@ -114,28 +115,6 @@ func (p *partitionRequest) attempt() {
 		return
 	}
 	c.cluster.connected().Send(c.ctx, p.partition, c.clientLane, &p.req, &p.reply, p)
-}
-
-// MaxWait implements rawclient.PatientReceiver. The node decides how long a script may run.
-func (p *partitionRequest) MaxWait() time.Duration {
-	f := p.parent
-	timeout := f.conn.cluster.RequestTimeout()
-	isScript := func(c request.Command) bool { return c.Spec.IsScript() }
-	if f.program == nil || !slices.ContainsFunc(f.program.Commands, isScript) {
-		return timeout
-	}
-	const runs = 2 // the first one often ends with a conflict
-	return timeout + runs*f.conn.proxy.Live.Current().BulkTimeout
-}
-
-// renewDeadline gives a script time for retries if its node has let the attempt last far beyond the deadline.
-// Otherwise any change of a leader during a bulk job would end in an unknown outcome.
-func (p *partitionRequest) renewDeadline() {
-	f := p.parent
-	timeout := f.conn.cluster.RequestTimeout()
-	if wait := p.MaxWait(); wait > timeout && !f.deadline.IsZero() && time.Since(f.deadline) > timeout/2 {
-		f.deadline = f.deadline.Add(wait - timeout)
-	}
 }
 
 // Receive implements Receiver.
@@ -212,6 +191,8 @@ func (p *partitionRequest) hasFinalResult() bool {
 		return false
 	case p.parent.waiter != nil && p.failedTransiently():
 		return false
+	case status == wire.Timeout && p.extraWait() > 0:
+		return false
 	case p.streamed: // any other refusal may have its cause in the predecessor
 		return status == wire.TooLarge && len(p.parent.members) == 0
 	case status == wire.Busy, status == wire.SessionExpired, isRedirect(status):
@@ -248,7 +229,7 @@ func (p *partitionRequest) isUnavailable() bool {
 // lacksTimeToRetry reports whether a write was refused as unavailable, and too little time is left for another
 // attempt. An attempt that the deadline cuts off would turn a clear refusal into an unknown outcome.
 func (p *partitionRequest) lacksTimeToRetry() bool {
-	if !p.isUnavailable() || !p.req.Writes() {
+	if !p.isUnavailable() || !p.req.Writes() || p.extraWait() > 0 {
 		return false
 	}
 	timeout := p.parent.conn.cluster.RequestTimeout()
@@ -315,6 +296,7 @@ var (
 // retry passes the request to a worker, which continues in Run.
 func (p *partitionRequest) retry() {
 	f := p.parent
+	p.keyReserved = p.refusedWith(request.ErrKeyReserved)
 	p.unavailableErr = nil
 	if p.isUnavailable() {
 		p.unavailableErr, _ = errors.AsType[*wire.Error](p.failure())
@@ -342,13 +324,13 @@ func (p *partitionRequest) Run() {
 		}
 	}
 	f.conn.awaitHandover(f.probeKeys)
-	p.send()
+	p.sendPatiently()
 	p.chargeReply()
 	f.conn.post(p)
 }
 
 // send sends req, waits, and sets reply or err.
-func (p *partitionRequest) send() {
+func (p *partitionRequest) send(deadline time.Time) {
 	f := p.parent
 	ctx := f.conn.ctx
 	cluster := f.conn.cluster
@@ -357,17 +339,17 @@ func (p *partitionRequest) send() {
 		ctx, cancel = f.conn.proxy.Users.While(f.waiter.ctx, f.waiter.isAuthorized)
 		defer cancel()
 	}
-	if !time.Now().Before(f.deadline) {
+	if !time.Now().Before(deadline) {
 		p.giveUp(cmp.Or(p.unavailableErr, errLate))
 		return
 	}
 	if f.ownDeadline || f.isRESP {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, f.deadline)
-		defer cancel()
-		if extra := p.MaxWait() - cluster.RequestTimeout(); extra > 0 && f.waiter == nil {
-			ctx = rawclient.WithPatience(ctx, rawclient.Patience{Context: f.conn.ctx, Extra: extra})
+		if extra := max(p.MaxWait()-cluster.RequestTimeout(), p.extraWait()); extra > 0 {
+			ctx = rawclient.WithPatience(ctx, rawclient.Patience{Context: ctx, Extra: extra})
 		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
 	}
 	wasAtCoordinator := p.goesToCoordinator()
 	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)

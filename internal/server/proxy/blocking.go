@@ -249,7 +249,15 @@ func (w *waiter) Attempted() {
 
 // StopRetrying implements request.Waiter. The attempt keeps the request-timeout that any request has.
 func (w *waiter) StopRetrying() {
-	time.AfterFunc(w.conn.cluster.RequestTimeout()-time.Since(w.attemptedAt), w.cancel)
+	c := w.conn
+	cancel := w.cancel
+	time.AfterFunc(c.cluster.RequestTimeout()-time.Since(w.attemptedAt), func() {
+		if wait := c.bulkWait(); wait > 0 && !c.client.State().HungUp.Load() {
+			time.AfterFunc(wait, cancel)
+		} else {
+			cancel()
+		}
+	})
 }
 
 // isAuthorized reports whether the client may still run the command. An attempt can be retried for any time, so it

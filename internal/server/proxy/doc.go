@@ -49,7 +49,7 @@
 // starts again whenever the node answers an earlier request on the same connection (client.Options.Timeout). So
 // a pipeline may take any time while it makes progress. The attempt of a blocking command lasts for as long as
 // its client waits (blocking.go). See docs/decisions/0106. The Raft loop ends an attempt on this node, after the
-// same time without progress (raftgroup.Options.RequestTimeout).
+// same time without progress (raftgroup.Options.RequestTimeout). A request behind a bulk job gets more (bulk.go).
 //
 // # Goroutines
 //

@@ -11,20 +11,18 @@ const data = 'x'.repeat(1500);
 // Copies of one job in each state are much faster than adding and running all of them.
 const first = queue.toKey((await queue.add('mail', data)).id);
 const copy = "for _, id in ipairs(ARGV) do redis.call('COPY', KEYS[1], 'bull:mail:' .. id) end";
-for (const [state, share] of Object.entries({ wait: 0.3, failed: 0.05, completed: 0.6 })) {
+for (const [state, share] of Object.entries({ delayed: 0.2, failed: 0.2, completed: 0.6 })) {
   for (let n = 0; n < jobs * share; n += step) {
     const ids = Array.from({ length: step }, (_, i) => state + (n + i)), key = queue.toKey(state);
     await redis.eval(copy, 1, first, ids);
-    await (state === 'wait' ? redis.lpush(key, ids) : redis.zadd(key, ids.flatMap((id) => [1, id])));
+    const score = state === 'delayed' ? (Date.now() + 3600_000) * 4096 : 1; // the low 12 bits are a counter
+    await redis.zadd(key, ids.flatMap((id) => [score, id]));
   }
 }
-const delayed = Array(step).fill({ name: 'mail', data, opts: { delay: 3600_000 } });
-for (let n = 0; n < jobs * 0.05; n += step) await queue.addBulk(delayed);
 equal('backlog', await queue.getJobCountByTypes('wait', 'failed', 'completed', 'delayed') > jobs, true);
 
 const errors = [];
-const lockDuration = 600_000; // on a busy machine, one script can outlast the default of 30 s
-const worker = new Worker('mail', () => sleep(200), { connection, concurrency: 2, lockDuration });
+const worker = new Worker('mail', () => sleep(200), { connection, concurrency: 2 });
 worker.on('error', (error) => errors.push(error.message));
 worker.on('failed', (_, error) => errors.push(error.message));
 
