@@ -344,7 +344,9 @@ func (p *partitionRequest) send(deadline time.Time) {
 		return
 	}
 	if f.ownDeadline || f.isRESP {
-		if extra := max(p.MaxWait()-cluster.RequestTimeout(), p.extraWait()); extra > 0 {
+		extra := max(p.MaxWait()-cluster.RequestTimeout(), p.extraWait())
+		// A write whose attempt times out cannot be repeated here, and a bulk job may begin during that attempt.
+		if extra > 0 || (f.isRESP && f.waiter == nil && p.req.Writes()) {
 			ctx = rawclient.WithPatience(ctx, rawclient.Patience{Context: ctx, Extra: extra})
 		}
 		var cancel context.CancelFunc
