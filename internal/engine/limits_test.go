@@ -67,6 +67,10 @@ func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 			"job":         "MULTI\r\nEVAL return(1) 0\r\n" + line + "\r\nEXEC",
 			"script":      `EVAL "redis.call('INCR', '{k}n') return redis.pcall(unpack(ARGV))" 0 ` + line,
 		} {
+			want := want
+			if way == "script" && strings.HasPrefix(line, "LRANGE") { // buffer-limit bounds the reads of a script
+				want = "*200"
+			}
 			if got := c.DoAll(request); !strings.Contains(got, want) {
 				t.Errorf("%.30s (%s) returned %.200q, want %q", line, way, got, want)
 			}
