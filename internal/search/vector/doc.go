@@ -28,6 +28,10 @@
 // background. Searches never wait for it: they compare the unlinked vectors one by one, and pass
 // through deleted nodes without returning them.
 //
+// Zero vectors, which often stand in for missing embeddings, stay outside the graph, and each search
+// compares them directly. With L2 they are nearer to a vector than most others, so they would
+// replace all its long links.
+//
 // The walk ignores filters, and keeps more candidates instead. If a filter leaves few documents,
 // or the walk finds too few of them, the search compares exactly those documents.
 //

@@ -151,10 +151,13 @@ func (x *Index) Link(n int) (more bool) {
 	for ; n > 0 && !x.pending.IsEmpty(); n-- {
 		slot := x.pending.Minimum()
 		x.pending.Remove(slot)
-		if x.nodes[slot].live {
-			x.insert(s, slot)
-		} else {
+		switch n := &x.nodes[slot]; {
+		case !n.live:
 			x.remove(s, slot)
+		case n.scale == 0:
+			x.zeros.Add(slot)
+		default:
+			x.insert(s, slot)
 		}
 	}
 	return !x.pending.IsEmpty()

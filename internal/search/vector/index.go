@@ -23,7 +23,8 @@ type Index struct {
 
 	// pending has the slots that wait for Link: new nodes, and deleted nodes that are in the graph.
 	pending roaring.Bitmap
-	scratch sync.Pool // of *scratch
+	zeros   roaring.Bitmap // the slots of zero vectors, which Link keeps out of the graph
+	scratch sync.Pool      // of *scratch
 }
 
 // A node is one vector. It fills one cache line, because a search reads a node for each comparison.
@@ -130,6 +131,7 @@ func (x *Index) delete(slot uint32) {
 		return
 	}
 	x.pending.Remove(slot)
+	x.zeros.Remove(slot)
 	x.release(slot)
 }
 

@@ -113,12 +113,14 @@ func (s *search) useGraph() bool {
 	}
 
 	found := x.walk(s.scratch, &s.target, ef)
-	if len(found) < ef || !s.codesCanResolve(found[ef-1].slot()) {
+	if len(found) < ef || !s.codesCanResolve(found[ef-1].slot()) || s.endsInCopies(found) {
 		return false
 	}
+	offered := 0
 	offerIfAllowed := func(slot uint32) bool {
 		if n := &x.nodes[slot]; n.live && (s.Allowed == nil || s.Allowed.Contains(n.doc)) {
 			s.offer(slot)
+			offered++
 		}
 		return !s.ended
 	}
@@ -130,7 +132,18 @@ func (s *search) useGraph() bool {
 		return false
 	}
 	x.pending.Iterate(offerIfAllowed)
+	enough := offered + s.k // all zero vectors have the same distance
+	x.zeros.Iterate(func(slot uint32) bool { return offerIfAllowed(slot) && offered < enough })
 	return true
+}
+
+// endsInCopies reports whether copies of one vector fill the farther half of a walk's result. They
+// have then displaced the candidates through which the walk could have found nearer nodes.
+func (s *search) endsInCopies(found []candidate) bool {
+	last := s.x.nodes[found[len(found)-1].slot()].bytes
+	return !slices.ContainsFunc(found[len(found)/2:], func(c candidate) bool {
+		return !slices.Equal(s.x.nodes[c.slot()].bytes, last)
+	})
 }
 
 // codesCanResolve reports whether a node is clearly farther from the query than the rounding

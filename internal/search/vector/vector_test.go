@@ -73,7 +73,7 @@ func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitma
 	wanted := 0
 	for _, v := range queries {
 		q := m.query(v, allowed)
-		q.EF = 40
+		q.EF = cmp.Or(m.EFRuntime, 40)
 		q.Spend = func(n int) bool { work += n; return true }
 		want := m.all(q)
 		want = want[:min(10, len(want))]
@@ -251,6 +251,39 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Applications store a placeholder for a missing embedding. Near the origin, it is closer to each
+// vector than all other clusters are.
+func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
+	const size, dimension = 3000, 64
+	for _, c := range []struct {
+		component      float64
+		every, maxWork int
+	}{{0, 20, size / 4}, {0, size, size / 4}, {1.0 / 64, 20, size}, {0.5, 20, size / 4}} {
+		r := rand.New(rand.NewPCG(1, 1))
+		m := newModel(Options{Dimension: dimension, Metric: L2, M: 16, EFConstruction: 200, EFRuntime: 10})
+		placeholder := slices.Repeat([]float64{c.component}, dimension)
+		var centres [][]float64
+		for range 61 {
+			centres = append(centres, around(r, make([]float64, dimension), 1))
+		}
+		for doc := range size {
+			if doc%c.every == 0 {
+				m.set(uint32(doc), placeholder)
+			} else {
+				m.set(uint32(doc), around(r, centres[r.IntN(len(centres))], 0.4))
+			}
+		}
+		m.Link(size)
+		m.set(20)
+		if recall, work := m.recall(t, centres, nil); recall < 0.95 || work > c.maxWork {
+			t.Errorf("%+v: recall %.3f with %d comparisons, want at least 0.95", c, recall, work)
+		}
+		if hit := m.Nearest(m.query(placeholder, nil), 1)[0]; hit.Distance != 0 {
+			t.Errorf("%+v: the placeholder finds %v, want itself", c, hit)
+		}
 	}
 }
 
