@@ -137,9 +137,10 @@ func TestFile_NamesEachSearchIndex(t *testing.T) {
 		textField   = "title 0 1 0 7 0"
 		tagField    = "tags 1 $.tags 8 0 7 1 ,"
 		withScore   = "JSON 2 a: b: 0 1 language 1 score 0"
-		withAliases = "HASH 1 c: 0 0 0 0 2 the and 0 2 first second"
+		withAliases = "HASH 1 c: 0 0 0 0 2 the and 60 2 first second"
+		synonyms    = "2 boy 1 group child 1 group"
 	)
-	section := "2 books 83 2 " + textField + " " + tagField + " " + withScore + " 0 0 " +
+	section := "2 books 83 2 " + textField + " " + tagField + " " + withScore + " " + synonyms + " 60 0 " +
 		"films 91 1 " + tagField + " " + withAliases
 	var items []Item
 	for word := range strings.FieldsSeq(section) {

@@ -12,13 +12,16 @@ const searchModule = "ft_index0"
 // describeIndexes names each index in the items of that section, for Reader.LeftOut.
 //
 // The section starts with its position in the file and the number of indexes. The format of an index changes with
-// almost every release, so only its start is recognized: the name, the flags, the number of fields, and the name of
-// the first field. Elsewhere, the first of two numbers between two strings is 0.
+// almost every release, so only its start is recognized: the name, the flags, the number of fields, and the first
+// field's name with a number after it. Elsewhere, the first of two numbers between two strings is 0, except at the
+// end of an index: a synonym group or stop word, the timeout, and the number of aliases. There, either that number
+// is 0, or no number follows the first alias.
 func describeIndexes(items []Item) (lines []string) {
-	start := []ItemKind{ItemText, ItemUnsigned, ItemUnsigned, ItemText}
+	start := []ItemKind{ItemText, ItemUnsigned, ItemUnsigned, ItemText, ItemUnsigned}
 	hasKind := func(item Item, kind ItemKind) bool { return item.Kind == kind }
 	for i := 0; i+len(start) <= len(items); i++ {
-		if slices.EqualFunc(items[i:i+len(start)], start, hasKind) && items[i+1].Number != 0 {
+		hasFlagsAndFields := items[i+1].Number != 0 && items[i+2].Number != 0
+		if hasFlagsAndFields && slices.EqualFunc(items[i:i+len(start)], start, hasKind) {
 			lines = append(lines, DescribeIndex(bytes.TrimSuffix(items[i].Text, []byte{0})))
 		}
 	}
