@@ -11,20 +11,24 @@
 //
 // # Structure
 //
-// Documents and terms have small numbers, which are reused. A term is a word or a tag. It has a
-// posting list with its documents, and each document has the sequence of its terms:
+// Documents and terms have small numbers, which are reused. A term is a word or a tag. It has
+// posting lists with its documents, and each document has the sequence of its terms:
 //
-//	document 7    title: "Red fox"   body: "the fox"   color: "red"
-//	sequence      [title] 3 5 [body] 5 9       a marker starts each text; "the" is a stop word
+//	document 7    title: "Red fox"   body: "the fox, fox, fox"   color: "red"
+//	sequence      [title] 3 5 [body] 5 5 5 [color] 9    "the" is a stop word
 //
-//	words         "red" → term 3 → {2, 7}      one dictionary for all TEXT fields
-//	              "fox" → term 5 → {7}
-//	tags of color "red" → term 9 → {7, 8}      one dictionary for each TAG field
+//	words         "red" → term 3 → title {2, 7}         one dictionary for all TEXT fields
+//	              "fox" → term 5 → title {7}, body {4, 7}, 2 more in body {7}
+//	tags of color "red" → term 9 → color {7, 8}         one dictionary for each TAG field
 //
-// The sequence replaces what other engines store in their posting lists. One pass over it gives
-// the frequency of a word, tells whether the word is in a certain field, and verifies a phrase.
-// It also lists the postings to remove when the document changes. So there are no tombstones and
-// no garbage to collect, and two indexes of the same documents give the same scores.
+// A posting list is a plain set, so it can change in place. Frequencies are sets too: a term has
+// lists for 1, 2, 4, … further occurrences in a field, and a document is in those that add up to
+// its count. This is a bit-sliced index (O'Neil and Quass, "Improved Query Performance with Variant
+// Indexes", 1997). So the cost of scoring a document does not depend on its length.
+//
+// The sequence verifies phrases, and lists the postings to remove when the document changes. So
+// there are no tombstones and no garbage to collect, and two indexes of the same documents give
+// the same scores.
 //
 // A NUMERIC field is a column with a value for each document, and a B-tree of the same values. A
 // GEO field is the same, with geohashes as numbers. A VECTOR field is a vector.Index.

@@ -11,9 +11,8 @@ import (
 
 // Index is the inverted index of the documents of one schema.
 type Index struct {
-	schema     *schema.Schema
-	stemmer    schema.Stemmer
-	textFields int
+	schema  *schema.Schema
+	stemmer schema.Stemmer
 
 	ids      map[string]uint32 // by key
 	docs     slab[document]
@@ -28,11 +27,11 @@ type Index struct {
 
 	total    Totals
 	bySlot   map[int]Totals
-	postings int    // entries in posting lists
-	numbers  int    // values of NUMERIC and GEO fields
-	bytes    int    // of documents, terms and failures
-	peak     int    // the highest value of bytes
-	updates  uint64 // counts the calls of replaceSequence
+	postings int // entries in posting lists
+	numbers  int // values of NUMERIC and GEO fields
+	bytes    int // of documents, terms and failures
+	peak     int // the highest value of bytes
+	records  int // the different terms of each document, summed
 
 	lastFailed string // the key of the latest failure
 	reader     reader
@@ -40,14 +39,11 @@ type Index struct {
 
 type document struct {
 	key      string
-	sequence []uint32 // terms and markers
-	length   int      // the number of words, each multiplied by the weight of its field
+	sequence []byte // terms and markers: see appendEncoded
+	length   int    // the number of words, each multiplied by the weight of its field
 	slot     int32
 	score    float32
 }
-
-// In a sequence, marker plus the number of a field precedes the words of each text.
-const marker = 1 << 31
 
 type failure struct {
 	slot   int
@@ -71,7 +67,7 @@ const (
 	documentBytes = 96
 	fieldBytes    = 16  // for each field of each document: a column has room even for absent values
 	columnBytes   = 400 // a field of the schema, and its empty column
-	termBytes     = 180
+	termBytes     = 200
 	slotBytes     = 40
 	stemBytes     = 70
 	postingBytes  = 4
@@ -91,8 +87,6 @@ func New(s *schema.Schema) *Index {
 	x.reader.init(x)
 	for i, f := range s.Fields {
 		switch f.Kind {
-		case schema.Text:
-			x.textFields++
 		case schema.Tag:
 			x.columns[i].tags = newDictionary("@" + f.Name + ":")
 		case schema.Numeric, schema.Geo:

@@ -225,6 +225,38 @@ func TestSpend_EndsEveryKindOfSearch(t *testing.T) {
 	}
 }
 
+// workOf returns the work of matching and scoring a query.
+func workOf(t tester, x *Index, text string) (total int) {
+	count := func(work int) error { total += work; return nil }
+	scoresOf(t, x, parseQuery(t, x, text), &Scope{Meter: Meter{Spend: count}})
+	return total
+}
+
+func TestScores_CostTheSameForLongDocuments(t *testing.T) {
+	work := func(words int) int {
+		x := newIndex(t, "SCHEMA title TEXT body TEXT")
+		for i := range 100 {
+			x.Set(strconv.Itoa(i), 0, hash{"body": "runs" + strings.Repeat(" far", words)}, math.MaxInt64)
+		}
+		return workOf(t, x, "@body:(running | runs)")
+	}
+	if short, long := work(10), work(1000); long != short {
+		t.Errorf("long documents cost %d units of work, want the %d of short ones", long, short)
+	}
+}
+
+func TestMatch_NestedUnionsCostAsMuchAsAFlatOne(t *testing.T) {
+	x := indexOf(t, corpus(1000))
+	nested := "@name:{name0}"
+	for i := 1; i < 1000; i++ {
+		nested = fmt.Sprintf("(%s | @name:{name%d})", nested, i)
+	}
+	flat := strings.NewReplacer("(", "", ")", "").Replace(nested)
+	if got, want := workOf(t, x, nested), workOf(t, x, flat); got != want {
+		t.Errorf("1,000 nested values cost %d units of work, want %d", got, want)
+	}
+}
+
 func TestOrdered_KeepsTheFirstDocumentsAndTheirTies(t *testing.T) {
 	hashes := corpus(3000)
 	x := indexOf(t, hashes)

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -95,11 +96,7 @@ func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitma
 		return candidates
 	case query.Or:
 		docs := roaring.New()
-		for _, child := range n.Children {
-			matched := s.match(child, candidates)
-			s.Work(size(matched) / stepsPerWork)
-			docs.Or(matched)
-		}
+		s.addMatches(docs, n, candidates)
 		return docs
 	case query.Not:
 		s.Work(size(candidates) / stepsPerWork)
@@ -109,6 +106,18 @@ func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitma
 		return s.matchLeaf(n, candidates)
 	}
 	return roaring.New()
+}
+
+// addMatches adds the candidates that match a clause to docs. Libraries write a list of values as
+// ((a | b) | c), so nested unions share one bitmap.
+func (s *search) addMatches(docs *roaring.Bitmap, n *query.Node, candidates *roaring.Bitmap) {
+	if n.Op == query.Or {
+		for _, child := range n.Children {
+			s.addMatches(docs, child, candidates)
+		}
+	} else if matched := s.match(n, candidates); s.Work(size(matched) / stepsPerWork) {
+		docs.Or(matched)
+	}
 }
 
 func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
@@ -131,62 +140,36 @@ func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.B
 	case query.Near:
 		return s.matchVector(n.Vector, candidates)
 	}
-	terms := s.termsOf(n)
-	docs := s.intersect(s.union(terms), candidates)
-	if s.dictionaryOf(n) != s.x.words || len(n.Fields) == s.x.textFields {
-		return docs
-	}
-	return s.filter(docs, func(doc uint32) bool {
-		_, inFields := s.occurrences(doc, terms, n.Fields)
-		return inFields
-	})
-}
-
-// occurrences returns the weighted frequency of some words in all fields of a document, and
-// whether any of them is in one of the given fields. The words are in ascending order.
-func (s *search) occurrences(doc uint32, words []uint32, fields []*schema.Field) (frequency int, inFields bool) {
-	sequence := s.x.docs.items[doc].sequence
-	s.Work(len(sequence) / stepsPerWork)
-	lowest := words[0]
-	span := words[len(words)-1] - lowest
-	var field uint32
-	for _, id := range sequence {
-		if id >= marker {
-			field = id - marker
-		} else if id-lowest <= span {
-			if _, found := slices.BinarySearch(words, id); found {
-				frequency += weightOf(&s.x.schema.Fields[field])
-				inFields = inFields || hasField(fields, field)
-			}
-		}
-	}
-	return frequency, inFields
-}
-
-func hasField(fields []*schema.Field, number uint32) bool {
-	return slices.ContainsFunc(fields, func(f *schema.Field) bool { return f.Number == int(number) })
+	return s.intersect(s.union(s.termsOf(n), newFieldSet(n.Fields)), candidates)
 }
 
 func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
-	var phrase []uint32
+	fields := newFieldSet(n.Fields)
+	var phrase, sequence []uint32
 	for _, word := range n.Words {
 		term := s.x.words.find(word)
 		phrase = append(phrase, term...)
-		candidates = s.intersect(s.union(term), candidates)
+		candidates = s.intersect(s.union(term, fields), candidates)
 		if !s.Work(1) {
 			break
 		}
 	}
+	encodedPhrase := appendEncoded(nil, phrase)
 	return s.filter(candidates, func(doc uint32) bool {
-		sequence := s.x.docs.items[doc].sequence
-		s.Work(len(sequence) / stepsPerWork)
+		encoded := s.x.docs.items[doc].sequence
+		s.Work(len(encoded) / 2 / stepsPerWork) // about two bytes for each word
+		if !bytes.Contains(encoded, encodedPhrase) {
+			return false
+		}
+		// Those bytes may be in another field, or start in the middle of a varint.
+		sequence = appendDecoded(sequence[:0], encoded)
 		var field uint32
 		for i, id := range sequence {
 			if id >= marker {
 				field = id - marker
 			} else if id == phrase[0] && s.Work(len(phrase)/stepsPerWork) {
 				following := sequence[i:min(i+len(phrase), len(sequence))]
-				if slices.Equal(following, phrase) && hasField(n.Fields, field) {
+				if slices.Equal(following, phrase) && fields.has(int(field)) {
 					return true
 				}
 			}

@@ -52,6 +52,9 @@ func randomHash(random *rand.Rand) hash {
 		for range 1 + random.IntN(5) {
 			words = append(words, vocabulary[random.IntN(1+random.IntN(len(vocabulary)))])
 		}
+		if random.IntN(2) == 0 { // fills the lists of repetitions
+			words = append(words, slices.Repeat(vocabulary[:1], random.IntN(20))...)
+		}
 		return strings.Join(words, separator)
 	}
 	h := hash{
@@ -278,8 +281,8 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 			t.Fatalf("after deleting all but one document, the index has %s, want %s", got, want)
 		}
 		x.Delete("anchor")
-		if x.bytes != 0 {
-			t.Fatalf("the documents and terms of an empty index have %d bytes, want 0", x.bytes)
+		if x.bytes != 0 || x.postings != 0 {
+			t.Fatalf("an empty index has %d bytes and %d postings, want none", x.bytes, x.postings)
 		}
 	})
 }

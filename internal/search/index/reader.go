@@ -99,6 +99,7 @@ func (r *reader) readField(f *schema.Field, d Document) {
 		r.addVector(r.numbers, true)
 	}
 	if r.values == 0 && f.IndexMissing {
+		r.addMarker()
 		r.addTerm(r.x.missing, []byte(f.Name))
 	}
 }
@@ -153,6 +154,8 @@ func (r *reader) fail(value []byte) {
 	r.failure = fmt.Sprintf("Invalid %s value in field %s: %.40q", r.field.Kind, r.field.Name, value)
 }
 
+func (r *reader) addMarker() { r.sequence = append(r.sequence, marker+uint32(r.field.Number)) }
+
 func (r *reader) addTerm(d *dictionary, text []byte) {
 	isIndexed := !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty)
 	if isIndexed && r.take(2*postingBytes) { // in the sequence, and in a posting list
@@ -178,7 +181,7 @@ func (r *reader) addText(text []byte) {
 	if r.field.NoIndex {
 		return
 	}
-	r.sequence = append(r.sequence, marker+uint32(r.field.Number))
+	r.addMarker()
 	if len(text) == 0 {
 		r.addTerm(r.x.words, nil)
 	}
@@ -196,6 +199,7 @@ func weightOf(f *schema.Field) int { return max(1, int(f.Weight)) }
 func (r *reader) addTags(text []byte) {
 	f := r.field
 	r.noteSortValue(text, !f.CaseSensitive && !r.x.schema.JSON)
+	r.addMarker()
 	for more := true; more; {
 		tag := text
 		more = false

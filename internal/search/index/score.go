@@ -24,7 +24,17 @@ type scorer struct {
 	noFrequencies bool
 	scores        []float64      // parallel to Docs
 	scored        roaring.Bitmap // the documents that the current pattern or fuzzy word has scored
-	prefetched    uint32         // keeps the compiler from removing the reads of prefetch
+
+	// Of the current term. The slices are reused.
+	having []uint32 // the documents to score
+	usages []usage  // parallel to having
+	listed []uint32 // those of having that are in the current posting list
+}
+
+// usage describes the occurrences of a term in a document.
+type usage struct {
+	frequency int  // in all fields, multiplied by their weights
+	inFields  bool // some are in the fields of the clause
 }
 
 // Scores returns the BM25 score of each document of Docs. These are the scores of Redis's BM25STD:
@@ -52,7 +62,7 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 		s.add(docs, weight, nil, n)
 	}
 	s.eachScoredTerm(n, func(name string, terms []uint32) {
-		having := s.union(terms)
+		having := s.union(terms, nil)
 		frequency, known := s.statistics.Frequencies[name]
 		if !known {
 			frequency = size(s.inScope(having))
@@ -77,39 +87,70 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 
 // add scores the occurrences of some words. Without words, it scores a tag or "*", which occur once.
 func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *query.Node) {
-	if !s.Work(size(docs)) {
+	if docs.IsEmpty() || !s.Work(size(docs)) {
 		return
+	}
+	s.having = toSlice(s.having, docs)
+	if words != nil {
+		s.readUsages(docs, words, newFieldSet(n.Fields))
 	}
 	isExpanded := n.Op == query.Pattern || n.Op == query.Fuzzy
 	at := 0
-	list := docs.ToArray()
-	for i := 0; i < len(list) && s.Err == nil; i++ {
-		if i%prefetchBatch == 0 && words != nil {
-			s.prefetch(list[i:min(i+prefetchBatch, len(list))])
-		}
-		frequency := 1
-		counts := true
+	for i, doc := range s.having {
+		u := usage{frequency: 1, inFields: true}
 		if words != nil {
-			frequency, counts = s.occurrences(list[i], words, n.Fields)
+			u = s.usages[i]
 		}
 		if s.noFrequencies {
-			frequency = 1
+			u.frequency = 1
 		}
-		at = gallop(s.docs, at, list[i])
-		if counts && (!isExpanded || s.scored.CheckedAdd(list[i])) {
-			s.scores[at] += weight * s.bm25(float64(frequency), &s.x.docs.items[list[i]])
+		if u.inFields && (!isExpanded || s.scored.CheckedAdd(doc)) {
+			at = gallop(s.docs, at, doc)
+			s.scores[at] += weight * s.bm25(float64(u.frequency), &s.x.docs.items[doc])
 		}
 	}
 }
 
-const prefetchBatch = 64
-
-// prefetch reads the start of each document's sequence. In this short loop the processor waits for
-// many cache misses together, instead of one after the other.
-func (s *scorer) prefetch(docs []uint32) {
-	for _, doc := range docs {
-		s.prefetched += s.x.docs.items[doc].sequence[0]
+// readUsages adds up the posting lists of some words. docs has the same documents as s.having.
+func (s *scorer) readUsages(docs *roaring.Bitmap, words []uint32, fields *fieldSet) {
+	s.usages = append(s.usages[:0], make([]usage, len(s.having))...)
+	usageOf := func(list listID) usage {
+		weight := weightOf(&s.x.schema.Fields[list.field()])
+		return usage{weight * list.occurrences(), fields.has(list.field())}
 	}
+	for _, id := range words {
+		t := &s.x.terms.items[id]
+		for _, entry := range t.short {
+			if at, found := slices.BinarySearch(s.having, entry.doc()); found {
+				s.usages[at].add(usageOf(entry.list()))
+			}
+		}
+		for i := range t.long {
+			list := &t.long[i]
+			s.listed = toSlice(s.listed, roaring.And(&list.docs, docs))
+			if !s.Work(1 + len(s.listed)/stepsPerWork) {
+				return
+			}
+			u := usageOf(list.id)
+			at := 0
+			for _, doc := range s.listed {
+				at = gallop(s.having, at, doc)
+				s.usages[at].add(u)
+			}
+		}
+	}
+}
+
+func (u *usage) add(other usage) {
+	u.frequency += other.frequency
+	u.inFields = u.inFields || other.inFields
+}
+
+// toSlice returns docs in ascending order. It reuses the memory of buffer.
+func toSlice(buffer []uint32, docs *roaring.Bitmap) []uint32 {
+	n := size(docs)
+	buffer = slices.Grow(buffer[:0], n)[:n]
+	return *docs.ToExistingArray(&buffer)
 }
 
 func (s *scorer) bm25(frequency float64, d *document) float64 {

@@ -22,7 +22,7 @@ func (x *Index) Statistics(q *query.Query, scope *Scope) ([]byte, error) {
 	var collect func(n *query.Node)
 	collect = func(n *query.Node) {
 		s.eachScoredTerm(n, func(name string, terms []uint32) {
-			statistics.Frequencies[name] = size(s.inScope(s.union(terms)))
+			statistics.Frequencies[name] = size(s.inScope(s.union(terms, nil)))
 		})
 		for _, child := range n.Children {
 			if n.Op != query.Not {
@@ -64,7 +64,7 @@ type Summary struct {
 
 	// These describe the whole index of each node.
 	Terms       int64 // different words
-	Records     int64 // entries in posting lists, and numbers
+	Records     int64 // the different terms and the numbers of each document
 	Bytes       int64 // including VectorBytes
 	VectorBytes int64
 	Unlinked    int64 // vectors that wait for Maintain
@@ -76,7 +76,7 @@ type Summary struct {
 func (x *Index) Summary(slots func(slot int) bool) Summary {
 	s := Summary{
 		Documents: int64(x.totalsOf(slots).Documents),
-		Terms:     int64(len(x.words.ids)), Records: int64(x.postings + x.numbers), Bytes: x.Bytes(),
+		Terms:     int64(len(x.words.ids)), Records: int64(x.records + x.numbers), Bytes: x.Bytes(),
 	}
 	s.VectorBytes, s.Unlinked = x.vectorTotals()
 	for key, f := range x.failures {

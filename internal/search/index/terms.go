@@ -3,7 +3,6 @@ package index
 import (
 	"slices"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tidwall/btree"
 )
 
@@ -24,42 +23,12 @@ func (d *dictionary) find(text string) []uint32 {
 	return nil
 }
 
-// A term has its documents in few, or in many once it has had more than maxFew. Most terms are
-// rare, and even an empty bitmap is large.
+// A term is a word or a tag.
 type term struct {
+	postings
+	count      int // 0, except during countTerms
 	text       string
 	dictionary *dictionary
-	few        []uint32
-	many       *roaring.Bitmap
-	visited    uint64 // the last update that has dealt with the term
-}
-
-const maxFew = 32
-
-// add adds a document, and reports whether it is new.
-func (t *term) add(doc uint32) bool {
-	if t.many == nil && len(t.few) == maxFew {
-		t.many = roaring.BitmapOf(t.few...)
-		t.few = nil
-	}
-	if t.many != nil {
-		return t.many.CheckedAdd(doc)
-	}
-	if slices.Contains(t.few, doc) {
-		return false
-	}
-	t.few = append(t.few, doc)
-	return true
-}
-
-// remove removes a document, and reports whether it was the last one.
-func (t *term) remove(doc uint32) bool {
-	if t.many != nil {
-		t.many.Remove(doc)
-		return t.many.IsEmpty()
-	}
-	t.few = without(t.few, doc)
-	return len(t.few) == 0
 }
 
 func without(list []uint32, unwanted uint32) []uint32 {
@@ -119,68 +88,6 @@ func (x *Index) stemOf(t *term) (stem string, ok bool) {
 	}
 	stem = x.stemmer.Stem(t.text)
 	return stem, stem != t.text
-}
-
-// replaceSequence gives a document a new sequence of terms, and updates the posting lists.
-func (x *Index) replaceSequence(doc uint32, sequence []uint32) {
-	d := &x.docs.items[doc]
-	if slices.Equal(d.sequence, sequence) {
-		return
-	}
-	x.updates++
-	for _, id := range sequence {
-		if x.visit(id) && x.terms.items[id].add(doc) {
-			x.postings++
-		}
-	}
-	for _, id := range d.sequence {
-		if !x.visit(id) {
-			continue
-		}
-		x.postings--
-		if x.terms.items[id].remove(doc) {
-			x.forget(id)
-		}
-	}
-	x.bytes += 4 * (len(sequence) - len(d.sequence))
-	d.sequence = slices.Clone(sequence)
-}
-
-// visit reports whether id is an existing term that the current update sees for the first time.
-func (x *Index) visit(id uint32) bool {
-	if id >= marker {
-		return false
-	}
-	t := &x.terms.items[id]
-	isFirst := t.visited != x.updates && t.dictionary != nil
-	t.visited = x.updates
-	return isFirst
-}
-
-// union returns the documents that have any of the terms. The caller must not change the result.
-func (s *search) union(terms []uint32) *roaring.Bitmap {
-	var few []uint32
-	var many []*roaring.Bitmap
-	for _, id := range terms {
-		t := &s.x.terms.items[id]
-		few = append(few, t.few...)
-		if t.many != nil && s.Work(size(t.many)/stepsPerWork) {
-			many = append(many, t.many)
-		}
-	}
-	if len(few) > 0 {
-		many = append(many, bitmapOf(few))
-	}
-	if len(many) == 1 {
-		return many[0]
-	}
-	return roaring.FastOr(many...)
-}
-
-// bitmapOf sorts docs first, because a bitmap appends much faster than it inserts.
-func bitmapOf(docs []uint32) *roaring.Bitmap {
-	slices.Sort(docs)
-	return roaring.BitmapOf(docs...)
 }
 
 // A slab numbers its items, and reuses the numbers of released ones.

@@ -9,7 +9,7 @@ import (
 const (
 	MaxBytes       = 16 << 20 // of the text, plus a parameter's size for each of its uses
 	MaxDistances   = 16       // that range clauses yield
-	MaxDepth       = 128      // of nested clauses
+	MaxDepth       = 1024     // of nested clauses. RedisVL needs a level for each value of a list
 	MaxClauses     = 100_000  // words, tags and operators
 	MaxFuzzyLength = 128      // of a fuzzy word, in bytes
 )

@@ -1,0 +1,106 @@
+package index
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// In a sequence, marker plus the number of a field precedes the terms of each value.
+const marker = 1<<32 - schema.MaxFields
+
+// appendEncoded appends a sequence as varints. The subtraction wraps around, so markers come first
+// and then the terms. Common words are seen early and get small numbers, so most take two bytes.
+func appendEncoded(dst []byte, sequence []uint32) []byte {
+	for _, id := range sequence {
+		dst = binary.AppendUvarint(dst, uint64(id-marker))
+	}
+	return dst
+}
+
+func appendDecoded(dst []uint32, encoded []byte) []uint32 {
+	for len(encoded) > 0 {
+		n, length := binary.Uvarint(encoded)
+		dst = append(dst, uint32(n)+marker)
+		encoded = encoded[length:]
+	}
+	return dst
+}
+
+// cutField splits a sequence after the values of a field.
+func cutField(sequence []uint32, field int) (values, rest []uint32) {
+	for i, id := range sequence {
+		if id > marker+uint32(field) {
+			return sequence[:i], sequence[i:]
+		}
+	}
+	return sequence, nil
+}
+
+// replaceSequence gives a document a new sequence of terms, and updates the posting lists of the
+// fields that have changed.
+func (x *Index) replaceSequence(doc uint32, sequence []uint32) {
+	d := &x.docs.items[doc]
+	encoded := appendEncoded(make([]byte, 0, 1024), sequence)
+	if bytes.Equal(d.sequence, encoded) {
+		return
+	}
+	old := appendDecoded(make([]uint32, 0, 512), d.sequence)
+	x.bytes += len(encoded) - len(d.sequence)
+	d.sequence = make([]byte, len(encoded))
+	copy(d.sequence, encoded)
+
+	oldRest := old
+	newRest := sequence
+	for field := range x.columns {
+		var before, after []uint32
+		before, oldRest = cutField(oldRest, field)
+		after, newRest = cutField(newRest, field)
+		if !slices.Equal(before, after) {
+			x.postings -= x.changePostings(doc, field, before, (*postings).remove)
+			x.postings += x.changePostings(doc, field, after, (*postings).add)
+		}
+	}
+	x.countTerms(sequence, func(uint32, int) { x.records++ })
+	x.countTerms(old, func(id uint32, _ int) {
+		x.records--
+		if x.terms.items[id].isEmpty() {
+			x.forget(id)
+		}
+	})
+}
+
+// changePostings calls change for each list to which the values of a field add a document, and
+// returns the number of calls.
+func (x *Index) changePostings(
+	doc uint32, field int, values []uint32, change func(*postings, listID, uint32),
+) (calls int) {
+	x.countTerms(values, func(id uint32, count int) {
+		levels := (count-1)<<1 | 1
+		for level := 0; levels>>level != 0; level++ {
+			if levels>>level&1 != 0 {
+				change(&x.terms.items[id].postings, newListID(field, level), doc)
+				calls++
+			}
+		}
+	})
+	return calls
+}
+
+// countTerms calls visit once for each different term of a sequence.
+func (x *Index) countTerms(sequence []uint32, visit func(id uint32, count int)) {
+	terms := x.terms.items
+	for _, id := range sequence {
+		if id < marker {
+			terms[id].count++
+		}
+	}
+	for _, id := range sequence {
+		if id < marker && terms[id].count > 0 {
+			visit(id, terms[id].count)
+			terms[id].count = 0
+		}
+	}
+}
