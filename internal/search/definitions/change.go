@@ -62,6 +62,10 @@ func (s *Set) create(name string, args []string, check Check) error {
 	if len(*s) >= MaxIndexes {
 		return resp.Errf("a database can have at most %d indexes", MaxIndexes)
 	}
+	args, err := schema.Normalize(args)
+	if err != nil {
+		return err
+	}
 	x := Index{Name: name, Args: args}
 	*s = append(*s, x)
 	return x.Check(check)
@@ -98,11 +102,16 @@ func (s Set) alter(name string, args []string, check Check) error {
 	case !a.Accept("SCHEMA") || !a.Accept("ADD") || !a.More():
 		return resp.Err("FT.ALTER needs SCHEMA ADD and at least one field")
 	}
+	start := []string{"SCHEMA"}
+	if old, err := schema.Parse(x.Args); err == nil && old.JSON {
+		start = []string{"ON", "JSON", "SCHEMA"}
+	}
 	// Without its own check, an argument such as NOINDEX would change the last field that the index had before.
-	if _, err := schema.Parse(append([]string{"SCHEMA"}, a.Unread...)); err != nil {
+	added, err := schema.Normalize(slices.Concat(start, a.Unread))
+	if err != nil {
 		return err
 	}
-	x.Args = slices.Concat(x.Args, a.Unread)
+	x.Args = slices.Concat(x.Args, added[len(start):])
 	return x.Check(check)
 }
 

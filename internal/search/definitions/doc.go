@@ -16,5 +16,6 @@
 //	index   its name, the number of arguments, each argument, the number of aliases, each alias
 //
 // Numbers are varints, and each string follows its length. The arguments are those of FT.CREATE after the name,
-// followed by the fields of each FT.ALTER. The last byte of the mark is the version of the format.
+// followed by the fields of each FT.ALTER, as schema.Normalize returns them.
+// The last byte of the mark is the version of the format.
 package definitions

@@ -45,6 +45,8 @@ func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
 		{"ft.create a SCHEMA n NUMERIC", ""},
 		{"ft.create b SCHEMA t TEXT", ""},
 		{"ft.create a SCHEMA other TEXT", "Index already exists"},
+		{"ft.create c TEMPORARY SCHEMA t TEXT", "needs an integer"},
+		{"ft.create c INDEXALL SCHEMA t TEXT", "ENABLE, DISABLE"},
 		{"ft.create c SCHEMA", "at least one field"},
 		{"ft.create c PREFIX 1 secret: SCHEMA n TAG", "refused"},
 		{"ft.create h SCHEMA n TAG", "Index already exists"}, // the alias of a forbidden index
@@ -75,6 +77,26 @@ func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
 		}
 	}
 	const want = "hidden[h] PREFIX 1 secret: SCHEMA n TAG; b[x] SCHEMA t TEXT g TAG"
+	if set, _ := Decode(value); describe(set) != want {
+		t.Errorf("got the indexes %s, want %s", describe(set), want)
+	}
+}
+
+func TestChange_StoresOnlyWhatEveryReleaseUnderstands(t *testing.T) {
+	var value []byte
+	for _, line := range []string{
+		"ft.create h temporary 60 PREFIX 2 TEMPORARY 1 INDEXALL enable SCHEMA $t TEXT INDEXALL TAG",
+		"ft.create j SCORE_FIELD $s ON JSON TEMPORARY 1 SCHEMA $t TEXT $u.v AS u TAG $[0] TAG",
+		"ft.alter h SCHEMA ADD $n NUMERIC",
+		"ft.alter j SCHEMA ADD $n NUMERIC",
+	} {
+		var err error
+		if value, err = change(t, value, line); err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+	}
+	const want = "h[] PREFIX 2 TEMPORARY 1 SCHEMA $t TEXT INDEXALL TAG $n NUMERIC; " +
+		"j[] SCORE_FIELD $.s ON JSON SCHEMA $.t AS $t TEXT $.u.v AS u TAG $[0] TAG $.n AS $n NUMERIC"
 	if set, _ := Decode(value); describe(set) != want {
 		t.Errorf("got the indexes %s, want %s", describe(set), want)
 	}

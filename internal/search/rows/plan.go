@@ -67,6 +67,8 @@ type column struct {
 	ofQuery bool // the value is a score or a distance, so it cannot be read from the document
 	merged  bool // the client's node needs the value to choose and order the rows
 	copyOf  int  // the column with the score of FT.HYBRID that this one shows
+
+	isOperand bool // a stage sorts, groups or computes with the value
 }
 
 // stage runs its formulas on each row. Then it groups the rows, or sorts them and keeps a range.
@@ -139,6 +141,7 @@ func (p *parser) show(name string, c column) int {
 
 // use notes that the open stage reads a column.
 func (p *parser) use(i int) int {
+	p.columns[i].isOperand = true
 	if len(p.stages) == 0 {
 		p.columns[i].early = true
 	} else {
@@ -162,6 +165,8 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 		c.read = func(e *execution) value { return optional(e.matches.Distance(name, e.doc())) }
 	case f == nil && p.isHidden(name):
 		return c, false
+	case f == nil && p.schema.JSON:
+		return column{path: schema.StandardPath(name)}, false
 	case f == nil:
 		return column{path: name}, false
 	case f.Kind == schema.Numeric && !(asStored && p.schema.JSON): // JSON can have an array there

@@ -330,3 +330,12 @@ func BenchmarkRequest(b *testing.B) {
 		})
 	}
 }
+
+func TestBestScored_KeepsTheHighestScoresAndTheirTies(t *testing.T) {
+	for n, want := range map[int]string{1: "[4] [9]", 2: "[1 4 6] [5 9 5]", 4: "[1 3 4 6] [5 3 9 5]"} {
+		docs, scores := bestScored([]uint32{0, 1, 2, 3, 4, 5, 6}, []float64{1, 5, 0, 3, 9, 2, 5}, n)
+		if got := fmt.Sprint(docs, scores); got != want {
+			t.Errorf("the best %d are %s, want %s", n, got, want)
+		}
+	}
+}

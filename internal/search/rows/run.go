@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/varint"
@@ -60,6 +61,9 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 		e.docs = matches.Ordered(numeric, by.descending, needed)
 	} else {
 		e.docs = matches.Docs()
+	}
+	if by == (sortKey{column: r.score, descending: true}) && isUnfiltered && r.NeedsStatistics() {
+		e.docs, e.scores = bestScored(e.docs, e.scores, needed)
 	}
 
 	best := topRows{order: &first.order, needed: needed}
@@ -162,7 +166,7 @@ func (e *execution) readDocument(d index.Document, early bool) {
 		if c.early == early && c.path != "" && v.kind == absent && e.Work(1) {
 			d.Values(c.path, func(found index.Value) {
 				if v.kind == absent { // of the matches of a JSONPath, the first counts
-					*v = e.convert(found)
+					*v = e.convert(found, c)
 				}
 			})
 			if c.field != nil {
@@ -182,15 +186,18 @@ func (e *execution) readDocument(d index.Document, early bool) {
 	e.row.values[e.document] = listOf(fields...)
 }
 
-// convert copies a value of a document. Arrays and objects become JSON text.
-func (e *execution) convert(v index.Value) value {
+// convert copies a value of a document. Arrays and objects become JSON text. An integer that is
+// only returned keeps its digits, because a float64 would round a 64-bit ID.
+func (e *execution) convert(v index.Value, c *column) value {
 	switch v.Kind {
 	case index.Null:
 		return value{kind: null}
 	case index.Bool:
 		return truthOf(string(v.Bytes) == "true")
 	case index.Number:
-		return optional(resp.ParseDouble(v.Bytes))
+		if c.isOperand || bytes.ContainsAny(v.Bytes, ".eE") {
+			return optional(resp.ParseDouble(v.Bytes))
+		}
 	}
 	return textOf(e.copyText(v.Bytes))
 }

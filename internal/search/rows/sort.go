@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -83,4 +84,35 @@ func (t *topRows) prune(e *execution) {
 	}
 	t.rows = t.rows[:t.needed]
 	t.last = &t.rows[t.needed-1]
+}
+
+// bestScored returns the n documents with the highest scores, and all that tie with them. That is
+// much cheaper than making a row of each match. n is at least 1. It overwrites scores.
+func bestScored(docs []uint32, scores []float64, n int) ([]uint32, []float64) {
+	if n >= len(docs) {
+		return docs, scores
+	}
+	best := slices.Clone(scores[:n])
+	prune := func() {
+		slices.Sort(best)
+		best = slices.Delete(best, 0, len(best)-n)
+	}
+	prune()
+	for _, score := range scores[n:] {
+		if cmp.Less(best[0], score) {
+			best = append(best, score)
+		}
+		if len(best) == 2*n {
+			prune()
+		}
+	}
+	prune()
+	kept := make([]uint32, 0, n)
+	for i, score := range scores {
+		if !cmp.Less(score, best[0]) {
+			scores[len(kept)] = score
+			kept = append(kept, docs[i])
+		}
+	}
+	return kept, scores[:len(kept)]
 }

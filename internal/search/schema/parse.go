@@ -55,6 +55,7 @@ func (s *Schema) parseOption(a *Arguments) {
 		s.Score = a.Float(option, 0, 1)
 	case "SCORE_FIELD":
 		s.ScoreField = a.Next(option)
+		s.rewrite(a, rewrite{count: 1, with: []string{StandardPath(s.ScoreField)}, onlyJSON: true})
 	case "STOPWORDS":
 		s.StopWords = slices.Clone(a.Strings(option))
 		for i, word := range s.StopWords {
@@ -62,7 +63,13 @@ func (s *Schema) parseOption(a *Arguments) {
 		}
 	case "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS", "MAXTEXTFIELDS":
 		s.Options = append(s.Options, option)
-	case "FILTER", "TEMPORARY", "PAYLOAD_FIELD", "LANGUAGE_FIELD", "SKIPINITIALSCAN", "INDEXALL":
+	case "TEMPORARY": // the index never expires
+		a.Int(option, 0, math.MaxInt)
+		s.rewrite(a, rewrite{count: 2})
+	case "INDEXALL": // every index has a list of all its documents
+		oneOf(a, option, "ENABLE", "DISABLE")
+		s.rewrite(a, rewrite{count: 2})
+	case "FILTER", "PAYLOAD_FIELD", "LANGUAGE_FIELD", "SKIPINITIALSCAN":
 		a.Fail(Unsupported(option + " in FT.CREATE"))
 	default:
 		a.Failf("Unknown argument `%s` before SCHEMA", option)
@@ -81,10 +88,15 @@ func oneOf(a *Arguments, option string, choices ...string) string {
 }
 
 func (s *Schema) parseField(a *Arguments) {
+	unread := len(a.Unread)
 	f := Field{Path: a.Next("SCHEMA"), Number: len(s.Fields), Weight: 1}
 	f.Name = f.Path
 	if a.Accept("AS") {
 		f.Name = a.Next("AS")
+	}
+	if path := StandardPath(f.Path); path != f.Path {
+		with := []string{path, "AS", f.Name}
+		s.rewrite(a, rewrite{count: unread - len(a.Unread), with: with, onlyJSON: true})
 	}
 	f.Kind = Kind(oneOf(a, "the type of field `"+f.Name+"`", "TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"))
 	if f.Kind == Vector {

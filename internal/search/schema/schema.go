@@ -29,6 +29,7 @@ type Schema struct {
 
 	byName    map[string]int
 	stopWords map[string]bool
+	rewrites  []rewrite // for Normalize, from left to right
 }
 
 // Kind is the type of a field, as FT.CREATE spells it.
