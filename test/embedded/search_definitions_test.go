@@ -49,8 +49,8 @@ func expectAll(c *resptest.Client, pairs ...string) {
 func TestSearch_ReturnsLargeJSONIntegersFromATemporaryIndex(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		c := dialRESP3(t, addr)
-		c.Want("OK", "JSON.SET", "a", "$", `{"t":"fox","id":8301034833169298414}`)
-		c.Want("OK", "JSON.SET", "b", "$", `{"t":"dog","id":9}`)
+		c.Want("+OK", "JSON.SET", "a", "$", `{"t":"fox","id":8301034833169298414}`)
+		c.Want("+OK", "JSON.SET", "b", "$", `{"t":"dog","id":9}`)
 		expectAll(c, "FT.CREATE i ON JSON TEMPORARY 1 INDEXALL ENABLE SCHEMA $t TEXT $.id AS id NUMERIC", "OK")
 		time.Sleep(2 * time.Second)
 		expectAll(c,
