@@ -157,6 +157,12 @@ func (n *Node) Process() changelog.Process {
 // Status returns the part that describes the node and its cluster.
 func (n *Node) Status() *status.Collector { return &n.status }
 
+// Starting reports whether the node has yet to pass its first check of readiness.
+func (n *Node) Starting() bool { return n.status.Starting() }
+
+// ReportIndexes sets the source of wire.NodeStatus.Indexes.
+func (n *Node) ReportIndexes(states func() map[string]string) { n.status.Indexes.Store(&states) }
+
 // PartitionSet returns the partitions, with the parts that write and read them.
 func (n *Node) PartitionSet() *partition.Set { return n.set }
 

@@ -21,6 +21,10 @@ import (
 var ErrSearchInMulti = resp.Err(
 	"FT.* commands are not allowed inside a transaction (in redis-py, use pipeline(transaction=False))")
 
+// ErrSearchIncomplete is shared, too.
+var ErrSearchIncomplete = resp.Err(
+	"Timeout limit was reached: the search could not cover all partitions; see vega-client cluster status")
+
 // DeletesDocuments reports whether a command is FT.DROPINDEX with DD, or FT.DROP without KEEPDOCS.
 func (c *Command) DeletesDocuments() bool {
 	switch c.Spec.Tag {

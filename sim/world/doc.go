@@ -80,6 +80,11 @@
 //  11. Five seconds after a change of the users, no withdrawn right or password reads or writes through the
 //     sick node, not even when its fault ends (revocation.go).
 //
+// This rule holds during a rolling restart (search_restart.go):
+//
+//  12. Every node that has loaded its data answers every search, although building an index takes longer than a
+//     search may.
+//
 // # Not in the model
 //
 //   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.

@@ -36,6 +36,7 @@ var drills = []struct {
 	{featureEmptyVolumes, drill.emptyVolumes},
 	{featureLongOutage, drill.longOutage},
 	// These come last, because the leaders can take half a minute to move back.
+	{featureSearchRestart, drill.searchRestart},
 	{featureBridge, drill.bridge},
 	{featureOutgrown, drill.outgrown},
 	{featureFullMemory, drill.fullMemory},

@@ -45,6 +45,8 @@ const (
 	featureOutgrown   = "outgrown"
 
 	featureRevocation = "revocation" // a user loses rights during such a fault: see revocation.go
+
+	featureSearchRestart = "search-restart" // searches during a rolling restart: see search_restart.go
 )
 
 // clusterFeatures are settings of the nodes, and things that an operator does.

@@ -58,5 +58,6 @@ var workloadFeatures = []feature{
 	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache,full-memory,outgrown"},
 	{featureStandby, 5, "large,limits,wrong-clock,cache,retention"},
 	{featureSearch, 5, "large,limits,cache,retention"},
+	{featureSearchRestart, 12, "single,large,limits,cache,retention,lasting,bridge,black-hole,revocation,full-memory,outgrown"},
 	{featureRewind, 5, "everysec,never,retention"},
 }

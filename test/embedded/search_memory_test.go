@@ -4,11 +4,16 @@ package embedded
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -103,6 +108,98 @@ func TestSearch_EvictionKeepsTheCacheFull(t *testing.T) {
 			if used := server.Facts().Memory.UsedBytes; used < searchMemoryLimit/2 {
 				c.t.Errorf("eviction has left %d bytes, want at least half of %d", used, searchMemoryLimit)
 			}
+		}
+	})
+}
+
+// importUntilFull sends long pipelines of documents, whose index is many times as large as they.
+func (s searcher) importUntilFull() {
+	s.t.Helper()
+	for first := 0; ; first += 500 {
+		pipeline := s.Pipeline()
+		for i := first; i < first+500; i++ {
+			var text strings.Builder
+			for j := range 200 {
+				fmt.Fprintf(&text, "word%dx%d ", i, j)
+			}
+			pipeline.HSet(s.t.Context(), fmt.Sprint("doc:", i), "t", text.String())
+		}
+		if _, err := pipeline.Exec(s.t.Context()); redis.IsOOMError(err) {
+			return
+		} else if err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+func TestSearch_AnswersAfterAFastImportAndARestart(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 3, func(c *vegadb.Config) { c.MemoryLimit = searchMemoryLimit })
+		c := newSearcher(t, cluster.Addrs()[0], 0)
+		c.expect("OK", createNumbers)
+		c.importUntilFull()
+		keys := c.DBSize(t.Context()).Val()
+		c.expect(fmt.Sprintf("[%d]", keys), countNumbers)
+		if err := cluster.Stop(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := cluster.Restart(2); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range cluster.Nodes() {
+			suite.Eventually(t, "a node has indexed all documents", func() bool {
+				indexes := n.Facts().Indexes
+				return len(indexes) == 1 && indexes[0].Documents == keys
+			})
+		}
+	})
+}
+
+func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
+	withSmallNode(t, "noeviction", func(c searcher, server *vegadb.Node) {
+		time.Sleep(time.Second) // the node's start is over
+		c.expect("OK", "FT.DROPINDEX numbers")
+		c.expect("OK", "FT.CREATE small SCHEMA n NUMERIC")
+		time.Sleep(3 * time.Second)
+		c.writeBurst("a", 100, 1000)
+		c.expect("OK", "FT.ALTER small SCHEMA ADD t TEXT n AS m NUMERIC")
+		for _, query := range []string{"@t:a1x1", "a1x1", "@m:[1,1]", "* SORTBY m"} {
+			if reply := c.ask("FT.SEARCH small %s", query); !strings.HasPrefix(reply, "OOM") {
+				c.t.Errorf("the query %s needs a new field, but returned %.100s; want OOM", query, reply)
+			}
+		}
+		time.Sleep(3 * time.Second)
+		c.expect("1", "HSET doc:new n 1")
+		c.expect("[1 doc:new]", "FT.SEARCH small @n:[1,1] NOCONTENT")
+		if bytes := server.IndexBytes(); bytes > searchMemoryLimit/16 || !server.Facts().Indexes[0].Failed {
+			c.t.Errorf("the indexes have %d bytes, want the new one freed and marked: %+v", bytes, server.Facts().Indexes)
+		}
+		if info := c.ask("FT.INFO small"); !strings.Contains(info, "OOM failure") {
+			c.t.Errorf("FT.INFO returned %s, want an OOM failure", info)
+		}
+		c.expect("OK", "CONFIG SET maxmemory 0")
+		c.expect("[1 doc:a1]", "FT.SEARCH small a1x1 NOCONTENT")
+	})
+}
+
+func TestSearch_AsksOtherNodesIfItsOwnIndexIsIncomplete(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 3, func(c *vegadb.Config) {
+			if filepath.Base(c.DataDir) != "node3" {
+				c.MemoryLimit = searchMemoryLimit / 2
+			}
+		})
+		time.Sleep(5 * time.Second) // the nodes' starts are over
+		c := newSearcher(t, cluster.Addrs()[0], 0)
+		c.writeBurst("a", 30, 1000)
+		c.expect("OK", createNumbers)
+		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+			newSearcher(t, addr, 0).expect("[30]", countNumbers)
+		}
+		if facts := cluster.Nodes()[0].Facts(); !facts.Indexes[0].Failed || !facts.State.Ready {
+			t.Errorf("the first node has %+v and %+v, want a failed index on a ready node", facts.Indexes, facts.State)
 		}
 	})
 }

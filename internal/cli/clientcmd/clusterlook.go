@@ -30,8 +30,9 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 If writes have crossed partitions in the last minute, it also lists the scripts and keys
 that did so most often, each with a hash tag that would keep its keys in one partition.
 
-With --wait, the command waits until the cluster is healthy. With --check, the exit code is
-10 unless it is healthy, and also if undo, the archive or the standby cannot be used.`,
+With --wait, the command waits until the cluster is healthy, and no node is building a search
+index that another node has. With --check, the exit code is 10 unless it is healthy, and
+also if undo, the archive or the standby cannot be used.`,
 		Example: `  vega-client cluster status
   vega-client cluster status --check || alert
   vega-client cluster status --wait --within 5m      before you restart the next node
@@ -51,7 +52,7 @@ With --wait, the command waits until the cluster is healthy. With --check, the e
 			err := a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
 				last = v
 				h := status.Judge(v.Status)
-				return h.Verdict == status.Healthy, h.Line()
+				return h.Verdict == status.Healthy && !h.Indexing, h.Line()
 			})
 			if last != nil && (err == nil || a.explain(err).Exit == exitNotYet) {
 				err = errors.Join(err, a.printStatus(last))

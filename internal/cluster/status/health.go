@@ -29,7 +29,9 @@ type Health struct {
 	Verdict Verdict
 	// Fragile is set if the cluster has too few nodes or replicas to survive the loss of a node.
 	Fragile bool
-	Reasons []Reason
+	// Indexing is set if the next restart should wait for a search index: see View.AwaitedIndex.
+	Indexing bool
+	Reasons  []Reason
 	// Problems name the means of recovery (undo, archive, standby) that cannot be used. They do not change the
 	// verdict, because a rolling restart must not wait for an object store.
 	Problems []string
@@ -209,6 +211,10 @@ func (h *Health) judgeNodes(v *View) {
 		}
 		if n.UsersProblem != "" {
 			h.because(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)
+		}
+		if index := v.AwaitedIndex(&n, n.Starting); index != "" {
+			h.Indexing = true
+			h.note("node %s is building the search index %s", n.Name, index)
 		}
 		if n.ClockJumps > 0 {
 			h.note("the clock of node %s has jumped %s since the node started; its log says when",

@@ -95,3 +95,25 @@ func (v *View) placementPending() bool {
 	stepsPlanned := len(st.Moves)+st.MovesWaiting+st.Splits.Waiting > 0
 	return !anyDown && (splitting || lacksMetaVoters || stepsPlanned)
 }
+
+// AwaitedIndex returns a search index that a node is building and that a ready node has, or "". Until that build
+// ends, a restart of the other node could fail searches. With mayBeUnknown, an index also counts if the node has not
+// read its definition yet.
+func (v *View) AwaitedIndex(n *wire.NodeStatus, mayBeUnknown bool) (index string) {
+	if n == nil || v.Status.Replicas == 1 { // a single replica has no stand-in
+		return ""
+	}
+	for _, other := range v.Status.Nodes {
+		if other.Starting || other.Replicas == 0 {
+			continue
+		}
+		for name, state := range other.Indexes {
+			own, isKnown := n.Indexes[name]
+			isComing := own == wire.IndexBuilding || (mayBeUnknown && !isKnown)
+			if isComing && state == wire.IndexComplete {
+				index = max(index, name) // the same one in each call
+			}
+		}
+	}
+	return index
+}

@@ -120,3 +120,28 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestAwaitedIndex_IsAnAdvancingBuildThatAReadyNodeHas(t *testing.T) {
+	for _, c := range []struct {
+		own, other             string
+		otherStarts, isAwaited bool
+	}{
+		{own: wire.IndexBuilding, other: wire.IndexComplete, isAwaited: true},
+		{other: wire.IndexComplete, isAwaited: true},
+		{own: wire.IndexBuilding, other: wire.IndexComplete, otherStarts: true},
+		{own: wire.IndexBuilding, other: wire.IndexBuilding},
+		{own: wire.IndexStalled, other: wire.IndexComplete},
+		{own: wire.IndexComplete, other: wire.IndexComplete},
+	} {
+		st := &wire.ClusterStatus{Replicas: 3, Nodes: []wire.NodeStatus{
+			{ID: "a", Starting: true},
+			{ID: "b", Replicas: 1, Starting: c.otherStarts, Indexes: map[string]string{"0/i": c.other}},
+		}}
+		if c.own != "" {
+			st.Nodes[0].Indexes = map[string]string{"0/i": c.own}
+		}
+		if health := Judge(st); health.Indexing != c.isAwaited {
+			t.Errorf("%+v: the status is %q", c, health.Line())
+		}
+	}
+}

@@ -20,6 +20,8 @@ type barrier struct {
 	times map[int]int64 // by partition: the time by which the search judges expiry, in unix ms
 	// keysOnly is set if the search only lists the keys, so it does not wait for documents that are postponed.
 	keysOnly bool
+	// awaitsBuild is set if the search waits for an unfinished index.
+	awaitsBuild bool
 }
 
 // readWaiter is a partition.ReadWaiter for several partitions. Its capacity is their number.

@@ -21,17 +21,26 @@
 // A cut takes the noted keys from the trackers, and reads them into the index (local.go). Until the next cut, the
 // first write to a document pins its old value. So a query sees the index and the documents at the same moment, and
 // holds no lock that a writer needs. Searches share a cut if it is new enough for them, and then run in parallel.
+// When a slow query holds up the next cut, it copies what it still needs from the index, forks the trackers, and
+// unlocks the index (cut.go). It can do so only after it has found and scored its matches.
+//
+// # Builds
 //
 // A new index, a restart, a flush, a swap, a received snapshot, the new partition of a split, and a tracker that has
-// fallen too far behind are all handled in the same way: the partition's table is scanned (replica.go). So is
-// an index that deletions have left mostly empty. A search waits for the scan, and fails with LOADING if its time runs
-// out.
+// fallen too far behind are all handled in the same way: the partition's table is scanned (replica.go). Meanwhile, the
+// index declines searches with INDEXING (build.go). The node with the client then asks the other replicas
+// (routes.go). If they all decline, it starts again until its time runs out.
+//
+// After FT.ALTER, and when deletions have left an index mostly empty, a new index is built beside the old one
+// (watch.go). The old one stands in for the requests that need only its fields.
 //
 // # Memory
 //
-// Writes are admitted before the index has grown for them, so the index limits itself. A document that would take
+// An index grows after the writes. It reports the expected growth to a memory.Backlog, which makes writes wait in
+// time. That is only an estimate, so the index also limits itself. A document that would take
 // the node above memory-limit is postponed until the backlog is empty, because deletions and evictions free memory.
 // Postponed documents may then use up to memory.Ceiling. If one does not fit, searches fail with OOM.
+// A new index must stay below the limit. Otherwise it is freed, and tries again when there is more room.
 // FT.DROPINDEX with DD only needs the keys, so it finishes the scan regardless, and lists the postponed ones too.
 //
 // # Transactions across partitions
@@ -66,10 +75,10 @@
 //
 // # Goroutines and locks
 //
-// One goroutine reads the definitions once a second, to build and free indexes. Each index has a goroutine that
+// One goroutine reads the definitions, to build and free indexes. Each index has a goroutine that
 // keeps it close to the tables, and each request of another node has a goroutine. Close waits for all of them.
 //
 // The lock order is localIndex.turn, localIndex.mu, and then the stripes. Service.mu is never held with any of them.
 //
-// See docs/decisions/0114 for the alternatives.
+// See docs/decisions/0114 and 0132 for the alternatives.
 package search

@@ -31,7 +31,7 @@ type reading struct {
 var documents = sync.Pool{New: func() any { return new(document) }}
 
 // readDocument calls use with the document under a stored key, unless it is absent or has expired at now.
-func (x *localIndex) readDocument(r *replica, key []byte, now int64, use func(index.Document)) reading {
+func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.Document)) reading {
 	if r.tracker == nil {
 		return reading{}
 	}

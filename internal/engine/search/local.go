@@ -13,29 +13,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/search/index"
-	"github.com/prakashpandey/vegadb/internal/search/schema"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // localIndex is the index of one definition over all replicas of this node.
 type localIndex struct {
-	data     *dataset.Dataset
-	database int
-	name     string
-	schema   *schema.Schema
+	name       string
+	args       []string // of the definition
+	isRestored bool     // it was defined when the node started
+	growth     *memory.Backlog
 
 	wake     chan struct{} // signals run that there may be work
 	stop     context.CancelFunc
 	used     atomic.Bool   // by a search, since the service last read the definitions
 	obsolete atomic.Bool   // its definition was gone then
 	cuts     atomic.Uint64 // how many cuts have started
-	status   atomic.Pointer[stats.SearchIndex]
+	status   atomic.Pointer[indexStatus]
+	isQueued atomic.Bool // an older index is being built, and gets the memory first
+	isWanted atomic.Bool // a goroutine needs mu, so slow queries should leave
 
 	// A goroutine needs both turn and mu to change the fields below, and either one to read them. Queries share mu.
 	// turn is a semaphore, so waiting for it is fair and can time out. It also lets a search go from its cut to its
@@ -44,11 +41,11 @@ type localIndex struct {
 	mu         sync.RWMutex
 	readerLeft chan struct{} // wakes lock
 
-	index    *index.Index // nil after free
-	slots    *ring.Table
-	replicas []*replica // by partition
-	backlog  []string   // stored keys that the last cut has taken, and that are not refreshed yet
-	pinned   bool       // all trackers keep the values of the last cut
+	tables // only its slots and replicas change
+	build
+	index   *index.Index // nil after free
+	backlog []string     // stored keys that the last cut has taken, and that are not refreshed yet
+	pinned  bool         // all trackers keep the values of the last cut
 	// postponed has the stored keys of documents that wait for memory, each with the room that was not enough.
 	postponed btree.Map[string, int64]
 	// tableBytes is the size of the node's tables when the backlog was last filled.
@@ -77,9 +74,16 @@ func (x *localIndex) takeTurn(ctx context.Context) bool {
 
 func (x *localIndex) endTurn() { <-x.turn }
 
+// tryLock locks mu, or else asks slow queries to leave.
+func (x *localIndex) tryLock() bool {
+	isLocked := x.mu.TryLock()
+	x.isWanted.Store(!isLocked)
+	return isLocked
+}
+
 // lock locks mu, unless ctx ends before the running queries do. The caller has the turn, so no query can start.
 func (x *localIndex) lock(ctx context.Context) bool {
-	for !x.mu.TryLock() {
+	for !x.tryLock() {
 		select {
 		case <-x.readerLeft:
 		case <-ctx.Done():
@@ -121,18 +125,22 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	defer x.endTurn()
 	// Searches catch up by themselves, so it is not worth holding them up while a slow query ends. But they do not
 	// link vectors, and a steady stream of them must not prevent that.
-	isLocked := x.mu.TryLock() || (x.index.Unlinked() > 0 && x.lock(ctx))
+	isLocked := x.tryLock() || (x.index.Unlinked() > 0 && x.lock(ctx))
 	if !isLocked {
 		timeutil.Signal(x.wake)
 		return false
 	}
 	defer x.mu.Unlock()
 	defer x.publish()
+	if x.staysFailed() {
+		return false
+	}
 	x.attachAll()
 	x.takeChanges()
 	if x.isBehind(false) {
 		return x.catchUpSome(false) == nil // otherwise the service wakes it for another try
 	}
+	x.obstacle = nil
 	return x.index.Maintain(vectorsPerStep)
 }
 
@@ -184,30 +192,38 @@ func (x *localIndex) cut() {
 // documents are left for which the node has no memory. With keysOnly, the scan continues without memory, and
 // postpones each document that it finds.
 func (x *localIndex) catchUpSome(keysOnly bool) error {
+	x.obstacle = nil
+	if x.mustQueue() && !keysOnly {
+		x.advancedAt = time.Now()
+		x.obstacle = x.buildingError()
+		return x.obstacle
+	}
 	left := max(len(x.backlog)-keysPerStep, 0)
 	changed := x.backlog[left:]
 	x.backlog = x.backlog[:left]
 	if left == 0 {
 		x.backlog = nil // frees the array
 	}
+	before := x.index.Bytes()
 	x.refreshBelowLimit(changed)
+	x.bytesFromWrites += x.index.Bytes() - before
 	scanning := slices.IndexFunc(x.replicas, (*replica).isScanning)
 	switch {
 	case scanning >= 0 && (keysOnly || x.postponed.Len() == 0):
 		x.refreshBelowLimit(x.scanSome(x.replicas[scanning]))
 	case left > 0: // the deletions in the backlog may free memory
 	case !x.refreshPostponed() && len(changed) == 0 && !keysOnly:
-		return resp.Errorf("OOM", "index %s is incomplete, because it does not fit into memory-limit: "+
-			"delete keys, drop an index, or raise the limit", x.name)
+		x.lackMemory()
 	}
-	return nil
+	return x.obstacle
 }
 
 // refreshBelowLimit refreshes keys, but postpones documents that would take the node above its memory limit. So
 // while memory is short, deleted and evicted keys leave the index before it grows any further.
 func (x *localIndex) refreshBelowLimit(storedKeys []string) {
+	limit := min(x.data.Memory.Limit(), x.ceiling())
 	for _, key := range storedKeys {
-		x.refresh(key, x.roomBelow(x.data.Memory.Limit()))
+		x.refresh(key, x.roomBelow(limit))
 	}
 }
 
@@ -216,7 +232,7 @@ func (x *localIndex) refreshBelowLimit(storedKeys []string) {
 func (x *localIndex) refreshPostponed() bool {
 	for range min(x.postponed.Len(), keysPerStep) {
 		key, tooLittle, _ := x.postponed.Min()
-		room := x.roomBelow(memory.Ceiling(x.data.Memory))
+		room := x.roomBelow(x.ceiling())
 		if room <= tooLittle || !x.refresh(key, room) {
 			return false
 		}
@@ -226,7 +242,10 @@ func (x *localIndex) refreshPostponed() bool {
 
 // roomBelow returns the bytes that the next document may take if the node's data must stay below a limit.
 func (x *localIndex) roomBelow(limit int64) int64 {
-	if limit < memory.MinLimit {
+	if x.failure != nil {
+		return 0
+	}
+	if x.data.Memory.Limit() < memory.MinLimit {
 		return maxDocumentBytes
 	}
 	unpublished := x.bytes() - x.status.Load().Bytes
@@ -245,7 +264,11 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	_, plain := database.Split(stored)
 	key := storedKey[len(stored)-len(plain):]
 	read := x.readDocument(r, stored, r.now, func(d index.Document) {
+		before := x.index.Bytes()
 		fits = room > 0 && x.index.Set(key, slot, d, room)
+		if fits {
+			x.bytesPerKey = max(x.index.Bytes()-before, x.bytesPerKey*31/32)
+		}
 	})
 	r.deadlines.set(storedKey, read.deadline)
 	switch {
@@ -258,36 +281,34 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	return fits
 }
 
-// query calls run with the index at a cut that is at least as new as a barrier. The error is errRetry if the result
-// of run must be discarded, and LOADING if ctx has ended before the index was complete.
-func (x *localIndex) query(ctx context.Context, b *barrier, run func() error) error {
+// beginRead read-locks the index at a cut that is at least as new as a barrier. After an error, it holds no lock.
+func (x *localIndex) beginRead(ctx context.Context, b *barrier) error {
 	earlierCuts := x.cuts.Load()
+	if x.declines(ctx, b) {
+		return x.buildingError()
+	}
 	if !x.takeTurn(ctx) {
 		return x.lateError()
 	}
-	for !x.matches(b, earlierCuts) {
-		err := x.advance(ctx, b)
-		if err == nil && ctx.Err() != nil {
-			err = x.lateError()
+	defer x.endTurn()
+	for steps := 0; !x.matches(b, earlierCuts); steps++ {
+		if x.declines(ctx, b) {
+			return x.buildingError()
 		}
-		if err != nil {
-			x.endTurn()
+		if steps > 0 && ctx.Err() != nil {
+			return x.lateError()
+		}
+		if err := x.advance(ctx, b); err != nil {
 			return err
 		}
 	}
 	x.mu.RLock()
-	defer x.endRead()
-	x.endTurn()
-	err := run()
-	if !x.followsAll(b) {
-		return errRetry
-	}
-	return err
+	return nil
 }
 
-// followsAll reports whether the index has missed no change in the partitions of a barrier.
-func (x *localIndex) followsAll(b *barrier) bool {
-	if x.index == nil || x.slots != b.slots || x.data.Slots.Load() != b.slots {
+// followsAll reports whether the trackers have missed no change in the partitions of a barrier.
+func (x *tables) followsAll(b *barrier) bool {
+	if x.slots != b.slots || x.data.Slots.Load() != b.slots {
 		return false
 	}
 	for number := range b.times {
@@ -329,6 +350,9 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	}
 	defer x.mu.Unlock()
 	defer x.publish()
+	if !b.keysOnly && x.staysFailed() {
+		return x.obstacle
+	}
 	x.attachAll()
 	if !x.followsAll(b) {
 		return errRetry
@@ -363,8 +387,7 @@ func (x *localIndex) lateError() error {
 	if status.Progress == 1 && status.Backlog == 0 {
 		return errTimeout
 	}
-	return resp.Errorf("LOADING", "index %s is being built: %.0f%% scanned, %d changed keys to go; "+
-		"try again, or raise TIMEOUT", x.name, 100*status.Progress, status.Backlog)
+	return x.buildingError()
 }
 
 // bytes estimates the memory of the index.
@@ -376,39 +399,14 @@ func (x *localIndex) bytes() int64 {
 	return x.index.Bytes() + int64(keys*keyBytes+len(x.replicas)*replicaBytes)
 }
 
-// publish updates the status, and the memory that counts against the limit.
-func (x *localIndex) publish() {
-	status := &stats.SearchIndex{
-		Database: x.database, Name: x.name,
-		Documents: int64(x.index.Len()), Bytes: x.bytes(), Backlog: int64(len(x.backlog) + x.postponed.Len()),
-	}
-	unscanned := 0.0
-	for _, r := range x.replicas {
-		if r.tracker != nil {
-			status.Backlog += int64(r.tracker.Pending())
-		}
-		if r.scanning {
-			unscanned += 1 - float64(r.cursor)/scanEnd
-		}
-	}
-	status.Progress = 1 - unscanned/float64(len(x.replicas))
-	x.data.Memory.AddIndexBytes(status.Bytes - x.status.Swap(status).Bytes)
-	if len(x.backlog) == 0 {
-		x.data.Limiter.Evictor.IndexCaughtUp(x.tableBytes)
-	}
-}
-
 // free stops following the tables, and releases the memory of the index.
 func (x *localIndex) free() {
 	x.takeTurn(context.Background())
 	defer x.endTurn()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for _, r := range x.replicas {
-		if r.tracker != nil {
-			r.tracker.Stop()
-		}
-	}
+	x.stopTrackers()
+	x.growth.Set(0)
 	x.index = nil
 	x.data.Memory.AddIndexBytes(-x.status.Load().Bytes)
 }

@@ -1,21 +1,26 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
 	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/rows"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 type fixture struct {
@@ -32,7 +37,9 @@ func inBothModes(t *testing.T, test func(fixture)) {
 			data := open(t)
 			ctx, cancel := context.WithCancel(data.Ctx)
 			data.Ctx = ctx
+			suite.Eventually(t, "the node has started", func() bool { return !data.Node.Starting() })
 			s := New(data)
+			synctest.Wait() // the service has read the definitions, so it keeps the index for a moment
 			x, err := s.open(0, &definitions.Index{Name: "i", Args: strings.Fields("PREFIX 1 doc: SCHEMA n NUMERIC")})
 			if err != nil {
 				t.Fatal(err)
@@ -53,18 +60,28 @@ func (f fixture) write(format string, values ...any) {
 	enginetest.Write(f, f.service.data, fmt.Sprintf(format, values...))
 }
 
-// query passes a barrier, and calls run at a cut. The argument of run prints all documents, as a query sees them.
-func (f fixture) query(ctx context.Context, run func(documents func() string)) error {
+// startRound passes a barrier for all partitions.
+func (f fixture) startRound() *round {
 	slots := f.service.data.Slots.Load()
 	all := make([]position, slots.Len())
 	for i := range all {
 		all[i].partition = i
 	}
-	r := f.service.newRound(f.Context(), question{noted: all}, nil)
+	r := f.service.newRound(f.Context(), question{noted: all}, unlimitedAccount{})
 	r.index = f.index
 	if err := r.start(slots); err != nil {
 		f.Fatal(err)
 	}
+	return r
+}
+
+type unlimitedAccount struct{ resp.Account }
+
+func (unlimitedAccount) Take(int) bool { return true }
+
+// query calls run at a cut. The argument of run prints all documents, as a query sees them.
+func (f fixture) query(ctx context.Context, run func(documents func() string)) error {
+	r := f.startRound()
 	documents := func() string {
 		var found []string
 		for _, key := range f.index.index.Keys(nil) {
@@ -75,7 +92,7 @@ func (f fixture) query(ctx context.Context, run func(documents func() string)) e
 		slices.Sort(found)
 		return strings.Join(found, " ")
 	}
-	return f.index.query(ctx, r.barrier, func() error {
+	return r.atCut(ctx, func() error {
 		run(documents)
 		return nil
 	})
@@ -144,6 +161,7 @@ func TestLoad_FailsTheSearchIfADocumentIsMissing(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		r := f.service.newRound(f.Context(), question{}, nil)
 		r.index = f.index
+		r.tables = &f.index.tables
 		r.barrier = new(barrier)
 		err := f.query(f.Context(), func(func() string) { r.Load("doc:a", func(index.Document) {}) })
 		if err != nil || !strings.Contains(fmt.Sprint(r.Err), `"doc:a" is in the index, but cannot be read`) {
@@ -163,32 +181,44 @@ func TestMeter_EndsTheSearchOfAClosedConnection(t *testing.T) {
 	}
 }
 
-func TestIndex_IsReplacedWhenMostOfItsMemoryIsUnused(t *testing.T) {
+func TestQuery_LetsOthersPassAndKeepsItsCut(t *testing.T) {
 	inBothModes(t, func(f fixture) {
-		const documents = 40
-		name := func(i int) string { return fmt.Sprint("doc:", i, strings.Repeat("x", 40<<10)) }
-		current := func() (x *index.Index) {
-			if err := f.query(f.Context(), func(func() string) { x = f.index.index }); err != nil {
-				f.Fatal(err)
+		for i := range 3 {
+			f.write("HSET doc:%d n %d other %d", i, 1<<i, 10<<i)
+		}
+		r := f.startRound()
+		r.action = actionRows
+		r.kind = rows.Aggregate
+		r.args = strings.Fields("* LOAD 1 @other GROUPBY 0 REDUCE SUM 1 @n AS n REDUCE SUM 1 @other AS other")
+		r.work = slowWork
+		for i := range r.noted {
+			r.noted[i].index = math.MaxUint64
+		}
+		loads := 0
+		r.Load = func(key string, use func(index.Document)) {
+			loads++
+			switch loads {
+			case 1:
+				f.write("HSET doc:0 n 5 other 0")
+				f.write("HSET doc:1 n 6 other 0")
+				time.Sleep(2 * refreshDelay) // the index tries to catch up
+			case 2:
+				f.write("HDEL doc:2 n other")
+				f.expect("doc:0=5 doc:1=6") // would hang if the report still had the lock
 			}
-			return x
+			r.load(key, use)
 		}
-		f.write("HSET doc:stays n 1")
-		for i := range documents {
-			f.write("HSET %s n 1", name(i))
+		if err := r.parse(); err != nil {
+			f.Fatal(err)
 		}
-		full := current()
-		for i := range documents {
-			if i == documents/2 && current() != full {
-				f.Error("the index was replaced when it was still half full")
-			}
-			f.write("HDEL %s n", name(i))
-		}
-		f.expect("doc:stays=1")
-		f.write("HSET doc:stays n 2")
-		f.expect("doc:stays=2")
-		if current() == full {
-			f.Error("the index still has the memory of the deleted documents")
+		var w resp.Writer
+		err := r.atCut(f.Context(), func() error {
+			_, err := r.answerAtCut()
+			return cmp.Or(err, r.request.Reply(&w, r.results, &r.Scope, 0))
+		})
+		words := strings.Fields(string(w.Buf))
+		if err != nil || loads != 3 || !slices.Contains(words, "7") || !slices.Contains(words, "70") {
+			f.Errorf("the report is %q after %d loads (error: %v), want the sums 7 and 70", w.Buf, loads, err)
 		}
 	})
 }
@@ -207,7 +237,7 @@ func TestQuery_IsDiscardedIfItsTableIsReplaced(t *testing.T) {
 	})
 }
 
-func TestQuery_FailsWithLoadingUntilTheIndexIsComplete(t *testing.T) {
+func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		const documents = 4 * keysPerStep
 		f.index.takeTurn(f.Context()) // stops the background work
@@ -220,8 +250,8 @@ func TestQuery_FailsWithLoadingUntilTheIndexIsComplete(t *testing.T) {
 		f.index.attach(f.index.replicas[0])
 		f.index.publish()
 		err := f.query(late, func(func() string) { f.Error("the query has run on an incomplete index") })
-		if err == nil || !strings.HasPrefix(err.Error(), "LOADING") {
-			f.Errorf("the query has ended with %v, want LOADING", err)
+		if err == nil || !strings.HasPrefix(err.Error(), "INDEXING") {
+			f.Errorf("the query has ended with %v, want INDEXING", err)
 		}
 		f.index.endTurn()
 		err = f.query(f.Context(), func(all func() string) {
@@ -231,6 +261,52 @@ func TestQuery_FailsWithLoadingUntilTheIndexIsComplete(t *testing.T) {
 		})
 		if err != nil {
 			f.Fatal(err)
+		}
+	})
+}
+
+func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		const documents = 40
+		name := func(i int) string { return fmt.Sprint("doc:", i, strings.Repeat("x", 40<<10)) }
+		current := func() *localIndex {
+			if err := f.query(f.Context(), func(func() string) {}); err != nil {
+				f.Fatal(err)
+			}
+			f.service.retireSparse()
+			x, _ := f.service.open(0, &definitions.Index{Name: "i", Args: f.index.args})
+			return x
+		}
+		f.write("HSET doc:stays n 1")
+		for i := range documents {
+			f.write("HSET %s n 1", name(i))
+		}
+		full := current()
+		for i := range documents {
+			if i == documents/2 && current() != full {
+				f.Error("the index was replaced when it was still half full")
+			}
+			f.write("HDEL %s n", name(i))
+		}
+		f.index = current()
+		if f.index == full {
+			f.Fatal("the index still has the memory of the deleted documents")
+		}
+		// The new index stands still at the start of a long build.
+		f.index.takeTurn(f.Context())
+		defer f.index.endTurn()
+		status := *f.index.status.Load()
+		status.build = build{buildingSince: time.Now().Add(-time.Second)}
+		f.index.status.Store(&status)
+		f.write("HSET doc:stays n 2")
+		r := f.startRound()
+		var used *localIndex
+		err := r.atCut(f.Context(), func() error {
+			used = r.index
+			return nil
+		})
+		if err != nil || used != full {
+			f.Errorf("the query has not used the old index (error: %v)", err)
 		}
 	})
 }

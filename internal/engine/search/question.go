@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -51,10 +52,12 @@ type round struct {
 
 	barrier *barrier // of the partitions in noted
 	index   *localIndex
+	tables  *tables       // at the cut
 	request *rows.Request // if the action needs one
 
 	// Only the node with the client has these.
-	remote   [][]position // the partitions for each other node
+	routes   *routes
+	remote   []share
 	results  []*rows.Result
 	sum      index.Statistics
 	summary  index.Summary
@@ -98,13 +101,13 @@ func (r *round) parse() (err error) {
 	return err
 }
 
-// load implements index.Scope.Load. It is valid during localIndex.query.
+// load implements index.Scope.Load. It is valid during atCut.
 func (r *round) load(key string, use func(index.Document)) {
-	stored := r.index.storedKey(key)
-	owner, _ := r.index.ownerOf(stored)
-	read := r.index.readDocument(owner, stored, max(owner.now, r.barrier.times[owner.Number]), use)
+	stored := r.tables.storedKey(key)
+	owner, _ := r.tables.ownerOf(stored)
+	read := r.tables.readDocument(owner, stored, max(owner.now, r.barrier.times[owner.Number]), use)
 	r.Work(int(read.work))
-	r.Err = cmp.Or(r.Err, read.err)
+	r.Err = cmp.Or(r.Err, read.err, r.chargePins(owner))
 	if !read.found {
 		r.Failf("the document %.100q is in the index, but cannot be read", key)
 	}
@@ -119,7 +122,8 @@ func (r *round) answer() (body []byte, err error) {
 		body, err = r.summarize()
 	default:
 		r.barrier.keysOnly = r.action == actionKeys
-		err = r.index.query(r.ctx, r.barrier, func() (err error) {
+		r.barrier.awaitsBuild = r.barrier.keysOnly
+		err = r.atCut(r.ctx, func() (err error) {
 			body, err = r.answerAtCut()
 			return err
 		})
@@ -150,6 +154,7 @@ func (r *round) answerAtCut() ([]byte, error) {
 		}
 	}
 	if r.action.givesRows() {
+		r.Yield = r.yield
 		result, err := r.localRequest().Run(x.index, &r.Scope)
 		r.results = append(r.results, result)
 		return nil, err
@@ -183,12 +188,13 @@ const summaryTimeout = 100 * time.Millisecond
 func (r *round) summarize() (body []byte, err error) {
 	x := r.index
 	encode := func(progress float64) {
-		summary := x.index.Summary(r.Slots)
+		summary := r.index.index.Summary(r.Slots)
 		body = summary.Append(varint.Append(nil, math.Float64bits(progress)))
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, summaryTimeout)
 	defer cancel()
-	err = x.query(ctx, r.barrier, func() error {
+	r.barrier.awaitsBuild = true
+	err = r.atCut(ctx, func() error {
 		encode(1)
 		return nil
 	})
@@ -201,7 +207,11 @@ func (r *round) summarize() (body []byte, err error) {
 		return nil, errRetry
 	}
 	const almostDone = 0.99
-	encode(min(x.status.Load().Progress, almostDone))
+	progress := min(x.status.Load().Progress, almostDone)
+	if isOutOfMemory(err) && r.data.ClusterVersion.Current() >= clusterversion.V3 {
+		progress = rows.OutOfMemory
+	}
+	encode(progress)
 	return body, nil
 }
 

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -34,8 +36,8 @@ const (
 	outcomeRefusal         // the body has the code and text of an error for the client
 )
 
-// send puts the question for some partitions to the leader of the first one.
-func (r *round) send(noted []position) *exchange.Call {
+// send puts the question for some partitions to another node.
+func (r *round) send(to share) *exchange.Call {
 	deadline, _ := r.ctx.Deadline()
 	timeout := max(time.Until(deadline)*9/10, 0) // leaves time for an error to come back
 	var out exchange.Writer = varint.Append(nil, r.lastID.Add(1), uint64(timeout), uint64(r.action), uint64(r.database))
@@ -44,14 +46,17 @@ func (r *round) send(noted []position) *exchange.Call {
 	out = varint.AppendStrings(out, r.args)
 	out.Number(r.pause)
 	out.Int(r.partitions)
-	out = appendPositions(out, noted)
+	out = appendPositions(out, to.noted)
 	if r.kind == rows.Aggregate {
 		out = varint.AppendStrings(out, r.documents)
 	}
 	if r.Statistics != nil {
 		out = r.Statistics.Append(out)
 	}
-	request := exchange.Request{Kind: exchange.Search, Partition: noted[0].partition, Body: out}
+	request := exchange.Request{Kind: exchange.Search, Partition: to.noted[0].partition, Body: out}
+	if !to.isLeader { // otherwise the request follows a change of the leader
+		request.To = to.node
+	}
 	return r.data.Node.Transactions().Exchange.Start(request)
 }
 
@@ -89,9 +94,25 @@ func readPositions(in *exchange.Reader, partitions int) (positions []position) {
 	return positions
 }
 
+// await returns the answer of another node. It gives up on a follower that has gone.
+func (r *round) await(call *exchange.Call, from share) ([]byte, error) {
+	if from.isLeader {
+		return call.Wait(r.ctx)
+	}
+	for {
+		ctx, cancel := context.WithTimeout(r.ctx, 10*retryDelay)
+		body, err := call.Wait(ctx)
+		cancel()
+		mayAnswer := r.ctx.Err() == nil && r.data.Node.Transactions().Network.Reaches(from.node)
+		if err != exchange.ErrNoAnswer || !mayAnswer {
+			return body, err
+		}
+	}
+}
+
 // receive waits for the answer of another node, and collects it.
-func (r *round) receive(call *exchange.Call) error {
-	body, err := call.Wait(r.ctx)
+func (r *round) receive(call *exchange.Call, from share) error {
+	body, err := r.await(call, from)
 	if err != nil {
 		return errRetry
 	}
@@ -112,7 +133,11 @@ func (r *round) receive(call *exchange.Call) error {
 	case outcomeRetry:
 		return errRetry
 	}
-	return resp.NewError(string(in.Bytes()), string(in.Bytes()))
+	code := string(in.Bytes())
+	if code == "LOADING" { // from a node of 0.2.0
+		code = codeIndexing
+	}
+	return r.routes.check(from.node, resp.NewError(code, string(in.Bytes())))
 }
 
 // questionID identifies a question of another node.
@@ -205,6 +230,11 @@ func (r *round) answerPeer() (body []byte, err error) {
 		return nil, err
 	}
 	body, err = r.answer()
+	// A node of 0.2.0 would pass the error to its client, instead of asking again.
+	mustWait := r.data.ClusterVersion.Current() < clusterversion.V3
+	for mustWait && isUnfinished(err) && timeutil.Sleep(r.ctx, retryDelay) {
+		body, err = r.answer()
+	}
 	if err != nil {
 		return nil, err
 	}

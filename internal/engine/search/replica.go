@@ -2,16 +2,28 @@ package search
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/tidwall/btree"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
+
+// tables is the place from which an index, or a query that has left it, reads documents.
+type tables struct {
+	data     *dataset.Dataset
+	database int
+	schema   *schema.Schema
+	slots    *ring.Table
+	replicas []*replica // by partition
+}
 
 // replica is the state of one partition in a localIndex. The partition itself may or may not be on this node.
 type replica struct {
@@ -23,6 +35,8 @@ type replica struct {
 	// mark is the last log index at which a transaction across partitions may have changed a document.
 	mark      atomic.Uint64
 	markAtCut uint64
+
+	charged int64 // see chargePins
 
 	scanning bool
 	cursor   uint64
@@ -45,7 +59,7 @@ const (
 )
 
 // follows reports whether the index has missed no change of a partition's table.
-func (x *localIndex) follows(r *replica) bool {
+func (x *tables) follows(r *replica) bool {
 	return r.tracker != nil && !r.tracker.Broken() && x.data.Leadership.EndRead(r.Partition, r.grant) == nil
 }
 
@@ -60,19 +74,14 @@ func (x *localIndex) needsAttach(r *replica) bool {
 	return r.IsStandalone() || r.Raft().Readable()
 }
 
-// attachAll makes the index follow exactly the replicas that this node can read now. It also starts over with
-// a new index if deletions have left most of the old one's memory unused.
+// attachAll makes the index follow exactly the replicas that this node can read now.
 func (x *localIndex) attachAll() {
 	x.slots = x.data.Slots.Load()
 	for _, p := range x.data.Partitions[len(x.replicas):x.slots.Len()] {
 		x.replicas = append(x.replicas, &replica{Partition: p})
 	}
-	rebuilds := x.index.IsSparse()
-	if rebuilds {
-		x.index = index.New(x.schema)
-	}
 	for _, r := range x.replicas {
-		if rebuilds || x.needsAttach(r) {
+		if x.needsAttach(r) {
 			x.attach(r)
 		}
 	}
@@ -103,6 +112,7 @@ func (x *localIndex) attach(old *replica) {
 	r.tracker = r.Table.Track(x.trackOptions(r))
 	r.mark.Store(r.Raft().Visible()) // the scan may find any transaction so far
 	r.scanning = true
+	x.startBuild()
 }
 
 func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
@@ -122,6 +132,9 @@ func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
 		if !x.covers(r, stored) {
 			return false
 		}
+		if x.growth.Outdate() {
+			timeutil.Signal(x.wake)
+		}
 		if locks := r.Locks(); locks != nil && locks.Writes(stored) {
 			r.mark.Store(r.Raft().Visible())
 		}
@@ -130,9 +143,20 @@ func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
 	return o
 }
 
+// stopTrackers stops following the tables.
+func (x *tables) stopTrackers() {
+	for _, r := range x.replicas {
+		if r.tracker != nil {
+			r.tracker.Stop()
+		}
+	}
+	x.replicas = nil
+	x.slots = nil
+}
+
 // covers reports whether a key in a partition's table belongs to the index. After a split, the table of the parent
 // still has the moved keys for a while.
-func (x *localIndex) covers(r *replica, stored []byte) bool {
+func (x *tables) covers(r *replica, stored []byte) bool {
 	db, key := database.Split(stored)
 	return db == x.database && x.schema.Covers(string(key)) && x.data.Slots.Load().Of(stored) == r.Number
 }
@@ -146,17 +170,18 @@ func (x *localIndex) scanSome(r *replica) (keys []string) {
 			keys = append(keys, string(e.Key))
 		}
 	})
-	r.scanning = r.cursor != 0
+	x.advancedAt = time.Now()
+	r.scanning = r.cursor != 0 || prolongScan(x.buildingSince)
 	return keys
 }
 
 // storedKey returns the key under which the tables have a document.
-func (x *localIndex) storedKey(key string) []byte {
+func (x *tables) storedKey(key string) []byte {
 	return database.AppendKey(make([]byte, 0, len(key)+8), x.database, []byte(key))
 }
 
 // ownerOf returns the partition that has a stored key now, and the key's slot.
-func (x *localIndex) ownerOf(stored []byte) (*replica, int) {
+func (x *tables) ownerOf(stored []byte) (*replica, int) {
 	slot := ring.Slot(stored)
 	return x.replicas[x.slots.OfSlot(slot)], int(slot)
 }

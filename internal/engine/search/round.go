@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -36,13 +35,11 @@ var (
 	errRetry     error = wire.NewError(wire.Unavailable, "a partition cannot be searched now")
 	errConflict        = errors.New("a transaction across partitions has changed documents")
 	errOtherPage       = errors.New("the page of a cursor needs other documents")
+	errDeclined        = errors.New("the index of a node is not complete")
 )
 
-// These errors are for clients. Never change them.
-var (
-	errTimeout    = resp.Err("Timeout limit was reached: narrow the query, or raise TIMEOUT")
-	errIncomplete = resp.NewError("TRYAGAIN", "the search could not cover all partitions before its timeout")
-)
+// errTimeout is for clients. Never change it.
+var errTimeout = resp.Err("Timeout limit was reached: narrow the query, or raise TIMEOUT")
 
 // search is one command on the node that has its client.
 type search struct {
@@ -53,7 +50,7 @@ type search struct {
 	started  time.Time
 	read     *cursorRead // of FT.CURSOR
 
-	atLeaders bool // do not use this node's followers
+	routes routes
 
 	w    *resp.Writer // gets the reply of actionRows and actionSummary
 	keys [][]byte     // the result of actionKeys
@@ -125,18 +122,22 @@ func (c *search) run(timeout time.Duration) error {
 		switch {
 		case err != nil && c.data.Ctx.Err() != nil:
 			return dataset.ErrShuttingDown
-		case err == errOtherPage:
+		case err == errOtherPage, err == errDeclined:
 			continue
 		case err == errConflict:
 			conflicts++
 		case err == errRetry:
-			c.atLeaders = true
+			c.routes.retries++
 			timeutil.Sleep(c.data.Ctx, retryDelay)
+		case isUnfinished(err): // on all nodes of a partition
+			c.routes.declined = nil
+			conflicts = 0
+			timeutil.Sleep(ctx, retryDelay)
 		default:
 			return err
 		}
 	}
-	return errIncomplete
+	return cmp.Or[error](c.routes.refusal, request.ErrSearchIncomplete)
 }
 
 // pausedRound is a round during which the coordinator starts no transaction.
@@ -163,7 +164,10 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	r.action = action
 	r.pause = pause
 	slots := c.data.Slots.Load()
-	r.notePositions(slots, c.atLeaders)
+	r.routes = &c.routes
+	if err := r.notePositions(slots); err != nil {
+		return err
+	}
 	if err := r.start(slots); err != nil {
 		return err
 	}
@@ -202,26 +206,6 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	return nil
 }
 
-// notePositions assigns each partition to this node, or else to its leader's.
-func (r *round) notePositions(slots *ring.Table, atLeaders bool) {
-	r.partitions = slots.Len()
-	places := map[ring.NodeID]int{} // in remote
-	for _, p := range r.data.Partitions[:r.partitions] {
-		at := position{p.Number, r.seen[p.Number].Load()}
-		if p.Leads() || (!atLeaders && r.data.Set.Reader.Follows(p)) {
-			at.index = max(at.index, p.Raft().Visible())
-			r.noted = append(r.noted, at)
-			continue
-		}
-		leader := r.data.Node.Transactions().Leader(p.Number)
-		if _, known := places[leader]; !known {
-			places[leader] = len(r.remote)
-			r.remote = append(r.remote, nil)
-		}
-		r.remote[places[leader]] = append(r.remote[places[leader]], at)
-	}
-}
-
 // resolve finds the current definition of the index, checks the user's rights, and parses the command.
 func (r *round) resolve(command *request.Request) error {
 	fetched, err := r.fetchDefinitions(r.ctx, r.hasDefinitions())
@@ -248,21 +232,22 @@ func (r *round) resolve(command *request.Request) error {
 // they are meaningless.
 func (r *round) askAll() (err error) {
 	calls := make([]*exchange.Call, len(r.remote))
-	for i, noted := range r.remote {
-		calls[i] = r.send(noted)
+	for i, to := range r.remote {
+		calls[i] = r.send(to)
 		defer calls[i].Drop()
 	}
 	if len(r.noted) > 0 {
 		var body []byte
 		body, err = r.answer()
+		err = r.routes.check(r.self(), err)
 		if body != nil && err == nil {
 			err = r.collect(body)
 		}
 	}
-	for _, call := range calls {
+	for i, call := range calls {
 		// After a conflict, the next round needs the positions that the other answers bring.
 		if err == nil || err == errConflict {
-			err = cmp.Or(r.receive(call), err)
+			err = cmp.Or(r.receive(call, r.remote[i]), err)
 		}
 	}
 	return err

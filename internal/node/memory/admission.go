@@ -55,7 +55,7 @@ func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	if limit < MinLimit {
 		return false
 	}
-	return entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > slack(limit) || !a.commands.Plain(first)
+	return entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > Slack(limit) || !a.commands.Plain(first)
 }
 
 // Estimate adds to sum what an entry would add to the table of a standalone partition.
@@ -86,7 +86,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		return r, errFreeing
 	}
 	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
-	small := len(entry) <= smallEntry && a.bytes <= slack(limit)/4 && a.commands.Plain(entry)
+	small := len(entry) <= smallEntry && a.bytes <= Slack(limit)/4 && a.commands.Plain(entry)
 	if !small && a.group.Stalled() {
 		return r, wal.BusyError("the partition is executing a long write; try again, and look for it in SLOWLOG")
 	}
@@ -100,9 +100,11 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		pending += l.computed.Load()
 	}
 	switch {
-	case l.Usage.UnderPressure(), l.awaitsExpiry(), farOver(l.Usage) && l.Evictor.canEvict():
+	case l.Usage.UnderPressure(), l.awaitsExpiry(), farOver(l.Usage) && l.Evictor.CanEvict():
 		return r, errFreeing
-	case pending > 0 && l.Usage.Data()+pending > limit+slack(limit):
+	case l.awaitsIndexes(l.proposed.Load()):
+		return r, errIndexing
+	case pending > 0 && l.Usage.Data()+pending > limit+Slack(limit):
 		return r, wal.BusyError("the writes in progress may use up memory-limit; try again, or raise it")
 	case !l.fits(g.Least):
 		return r, ErrLimit

@@ -2,6 +2,7 @@
 //
 //	Limiter        the setting memory-limit: decides whether a write may add data
 //	Admission      the limiter's view of one partition: what its proposed writes will add
+//	Backlog        what a search index will add for the writes so far
 //	Intake         stops a follower that returns to more data than it can hold
 //	Expiry         lets the sweeper delete expired keys before a write is refused or a key is evicted
 //	Evictor        the setting eviction: deletes keys at the limit
@@ -27,7 +28,7 @@
 //	Limiter.Refuses            the data exceeds the limit, and no key can be deleted     refused
 //	Admission.AdmitProposal    a follower has reported that its memory is full           refused
 //	  or Limiter.Admit         expiry, eviction, a snapshot or upkeep lags behind        waits (wal.ErrBusy)
-//	                           proposed writes will use up the free memory               waits
+//	                           proposals or indexes will use up the free memory          waits
 //	                           this write alone would lead above the ceiling             refused
 //
 // As in Redis, the first check does not apply to a script with the flag allow-oom, nor after the first
@@ -44,11 +45,11 @@
 //
 // # Goroutines and locks
 //
-// The node runs [Evictor.Run] and [Limiter.Maintain] on one goroutine each. The package has two locks:
+// The node runs [Evictor.Run] and [Limiter.Maintain] on one goroutine each. The package has three locks:
 //
 //   - Evictor.mu is held during a round of eviction, which calls [Partitions]. So it is taken before the
 //     lock of any partition, and the callers of Limiter.Refuses and Limiter.Full must hold no lock.
-//   - recentAcks.mu guards one map. No other lock is taken while it is held.
+//   - recentAcks.mu and backlogs.mu guard a few fields each. No other lock is taken while they are held.
 //
 // An [Admission] has no lock of its own: it is guarded by the lock that orders the writes of its
 // partition. All other methods are safe for concurrent use, unless their comments say otherwise.

@@ -123,8 +123,8 @@ func (e *Evictor) Needed() bool {
 
 func (e *Evictor) enabled() bool { return e.policy.Load() != nil && !e.partitions.IsStandby() }
 
-// canEvict reports whether a write can expect eviction to free memory.
-func (e *Evictor) canEvict() bool { return e.enabled() && !e.exhausted.Load() }
+// CanEvict reports whether a write can expect eviction to free memory.
+func (e *Evictor) CanEvict() bool { return e.enabled() && !e.exhausted.Load() }
 
 // freesMemory reports whether eviction frees memory for a write, so that the write may continue at
 // the memory limit. On a single node, the caller evicts keys itself if Run lags behind.

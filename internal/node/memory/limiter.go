@@ -24,21 +24,21 @@ var ErrLimit = errors.New(
 // maxmemory 1, to refuse all writes.
 const MinLimit = 1 << 20
 
-// slack returns by how much the data may exceed a limit before writes wait for the evictor.
-func slack(limit int64) int64 { return limit / 32 }
+// Slack returns by how much the data may exceed a limit before writes wait for the evictor.
+func Slack(limit int64) int64 { return limit / 32 }
 
 // Ceiling returns the most data that a single large write may lead to without eviction: 5/4 of the limit, if
 // the budget has room for that. It is always above the slack, so that a follower can catch up with a full leader.
 func Ceiling(usage *store.Memory) int64 {
 	limit := usage.Limit()
 	affordable := usage.Data() + usage.Budget().Room()
-	return min(max(affordable, limit+2*slack(limit)), limit+limit/4)
+	return min(max(affordable, limit+2*Slack(limit)), limit+limit/4)
 }
 
 // farOver reports whether the data exceeds the limit by more than the slack.
 func farOver(usage *store.Memory) bool {
 	limit := usage.Limit()
-	return limit > 0 && usage.Data() > limit+slack(limit)
+	return limit > 0 && usage.Data() > limit+Slack(limit)
 }
 
 // Limiter decides whether a node has memory for more data.
@@ -48,7 +48,7 @@ type Limiter struct {
 	Evictor *Evictor
 	Clients *ClientBudget
 	Intake  *Intake
-	// OnChange is called after SetMemoryLimit, so that the node broadcasts Flags immediately. It may be nil.
+	// OnChange is called when Flags may have changed, so that the node broadcasts them immediately. It may be nil.
 	OnChange func()
 
 	// TableFull is set by the sweeper while a table has used up its addresses: see store.Table.Full. Eviction
@@ -56,8 +56,9 @@ type Limiter struct {
 	TableFull atomic.Bool
 	Refused   atomic.Uint64 // counts the writes that were refused at the memory limit
 
-	tables Partitions
-	room   wantedRoom // see EvictsFor
+	tables   Partitions
+	room     wantedRoom // see EvictsFor
+	backlogs backlogs
 
 	// Bytes that writes will add: proposed entries, their computed results, and running scripts.
 	proposed, computed, scripts atomic.Int64
@@ -112,7 +113,7 @@ func (l *Limiter) awaitsExpiry() bool {
 	if !l.Usage.Over() {
 		return false
 	}
-	mayUseSlack := !farOver(l.Usage) && l.Evictor.canEvict()
+	mayUseSlack := !farOver(l.Usage) && l.Evictor.CanEvict()
 	return !mayUseSlack && l.Expiry.pending()
 }
 
@@ -132,15 +133,15 @@ func (l *Limiter) RefusesReplay() bool {
 	return atHardLimit && l.Refuses()
 }
 
-// UnderPressure reports whether writes that add data must wait for the sweeper, the evictor or the tables' upkeep.
-// The callers of Full evict keys themselves, but only for a bounded time.
+// UnderPressure reports whether writes that add data must wait for the sweeper, the evictor, the search indexes or
+// the tables' upkeep. The callers of Full evict keys themselves, but only for a bounded time.
 func (l *Limiter) UnderPressure() bool {
 	limit := l.Usage.Limit()
 	if limit < MinLimit {
 		return false
 	}
-	evictionLags := l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.canEvict()
-	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags
+	evictionLags := l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.CanEvict()
+	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags || l.awaitsIndexes(0)
 }
 
 // errFreeing delays a write while the evictor or the tables' upkeep lags behind.
@@ -157,6 +158,8 @@ func (l *Limiter) Admit(growth command.Growth) error {
 		return nil
 	case growth.Offered: // the offered value may itself cause the shortage, and only this write releases it
 		return nil
+	case l.awaitsIndexes(0):
+		return errIndexing
 	case l.UnderPressure():
 		return errFreeing
 	case !l.fits(growth.Least):
@@ -170,7 +173,7 @@ func (l *Limiter) Admit(growth command.Growth) error {
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
 	switch {
-	case bytes <= slack(limit):
+	case bytes <= Slack(limit):
 		return true
 	case bytes > l.Usage.Budget().Room(): // eviction would come too late
 	case l.Usage.Data()+bytes <= Ceiling(l.Usage):
@@ -208,11 +211,11 @@ func (l *Limiter) MaxGrowth() int64 {
 	if limit < MinLimit { // no limit, or one that refuses all growth anyway
 		return used + growthWithoutLimit
 	}
-	minGrowth := slack(limit)
-	if l.Evictor.canEvict() {
+	minGrowth := Slack(limit)
+	if l.Evictor.CanEvict() {
 		minGrowth = limit / 4 * 3
 	}
-	affordable := max(l.Usage.Budget().Room()/2, slack(limit)) // a result is computed first, and then stored
+	affordable := max(l.Usage.Budget().Room()/2, Slack(limit)) // a result is computed first, and then stored
 	return min(max(Ceiling(l.Usage)-used, minGrowth), affordable)
 }
 
@@ -224,7 +227,7 @@ type Claim struct{ bytes int64 }
 // scripts together do not fit in the memory limit. A small claim always succeeds, so that the limit does
 // not stop an ordinary script halfway.
 func (l *Limiter) SetClaim(c *Claim, bytes int64) bool {
-	if limit := l.Usage.Limit(); limit < MinLimit || bytes <= slack(limit) {
+	if limit := l.Usage.Limit(); limit < MinLimit || bytes <= Slack(limit) {
 		bytes = 0
 	}
 	more := bytes - c.bytes

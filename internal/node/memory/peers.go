@@ -29,7 +29,7 @@ func (l *Limiter) Flags() (flags uint16) {
 		return 0
 	}
 	evictionLags := farOver(l.Usage) && l.Evictor.enabled()
-	if l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags {
+	if l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags || l.awaitsIndexes(0) {
 		flags = peers.Pressure
 	}
 	if l.Clients.full() {

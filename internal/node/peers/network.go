@@ -199,6 +199,11 @@ func (n *Network) admit(node ring.NodeID, boot uint64) error {
 // Self returns the id of this node.
 func (n *Network) Self() ring.NodeID { return n.self.ID }
 
+// Reaches reports whether a peer has been heard recently, and accepts this node's connections.
+func (n *Network) Reaches(node ring.NodeID) bool {
+	return !n.states.Silent(node) && !n.CannotConnect(node)
+}
+
 // PeerAddr returns the address at which other nodes reach this one, or "" without a peer port. n may be nil.
 func (n *Network) PeerAddr() string {
 	if n == nil {

@@ -28,6 +28,9 @@ type Collector struct {
 	ChangeLog  *changes.Log
 	Log        *wal.Log // nil: the node keeps nothing on disk
 	Cluster    *Cluster // nil: the node cannot have peers
+
+	// Indexes returns wire.NodeStatus.Indexes. The engine sets it.
+	Indexes atomic.Pointer[func() map[string]string]
 }
 
 // Cluster has the parts of a node that can have peers.

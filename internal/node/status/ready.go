@@ -15,8 +15,11 @@ import (
 // readyPause is the time between two checks of AwaitReplicas, for each member that a check has to ask.
 const readyPause = 50 * time.Millisecond
 
-// AwaitReplicas watches the status of the cluster until this node has the replicas that it should
-// have: see status.View.WhyNotReady. Call it once, when the node has loaded its data.
+// definitionsTimeout is how long a node with current replicas gets to read the definitions of search indexes.
+const definitionsTimeout = 5 * time.Second
+
+// AwaitReplicas watches the status of the cluster until this node has the replicas and search indexes that it should
+// have: see WhyNotReady and AwaitedIndex of status.View. Call it once, when the node has loaded its data.
 //
 // The check then ends permanently. Later moves must not take a working node out of a load balancer.
 func (c *Collector) AwaitReplicas(ctx context.Context) {
@@ -30,10 +33,19 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 		_ = k.Dir.Load(datadir.JoiningFile, &joined)
 	}
 	started := time.Now()
+	var caughtUpAt time.Time
 	for {
 		if k.Meta.Current() {
 			st := c.ClusterStatus(ctx)
-			why := status.New(st).WhyNotReady(joined)
+			view := status.New(st)
+			why := view.WhyNotReady(joined)
+			if why != "" || caughtUpAt.IsZero() {
+				caughtUpAt = time.Now()
+			}
+			index := view.AwaitedIndex(view.Node(st.Node), time.Since(caughtUpAt) < definitionsTimeout)
+			if why == "" && index != "" {
+				why = "this node is building the search index " + index
+			}
 			// Other nodes may only seem to be down, because they have not connected yet.
 			justStarted := time.Since(started).Milliseconds() < peers.SilentMs
 			tooEarly := justStarted && status.Judge(st).Verdict != status.Healthy
@@ -52,6 +64,18 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 	if joined {
 		_ = k.Dir.Store(datadir.JoiningFile, false)
 	}
+}
+
+// Starting reports whether the node is loading its data, or AwaitReplicas has not ended.
+func (c *Collector) Starting() bool {
+	if !c.Partitions.Ready() {
+		return true
+	}
+	if !c.Partitions.Clustered() {
+		return false
+	}
+	why := c.Cluster.lacks.Load()
+	return why == nil || *why != ""
 }
 
 // WhyNotReady returns why clients should not be sent to a node that has loaded its data, or "".

@@ -59,6 +59,10 @@ func (c *Collector) Report() Report {
 	if k.UsersProblem != nil {
 		node.UsersProblem = k.UsersProblem()
 	}
+	node.Starting = c.Starting()
+	if indexes := c.Indexes.Load(); indexes != nil {
+		node.Indexes = (*indexes)()
+	}
 	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
 	ends, _ := k.Gossip.BrokenLinks()

@@ -295,7 +295,18 @@ type NodeStatus struct {
 	NewerProtocol int `json:"newer_protocol,omitempty"`
 	// UsersProblem says why the node has not applied its edited users file, or accepts no login.
 	UsersProblem string `json:"users_problem,omitempty"`
+	// Starting is set until the node has passed its first check of readiness.
+	Starting bool `json:"starting,omitempty"`
+	// Indexes has the state of each search index, such as IndexComplete, under "database/name".
+	Indexes map[string]string `json:"indexes,omitempty"`
 }
+
+// States of a search index on one node.
+const (
+	IndexComplete = "complete" // it answers searches
+	IndexBuilding = "building"
+	IndexStalled  = "stalled" // its build does not advance, for example for lack of memory
+)
 
 // Roles of a replica in its group.
 const (

@@ -11,6 +11,10 @@ type Scope struct {
 
 	// Load calls use with the document that the index has seen under a key, or else sets Err.
 	Load func(key string, use func(Document))
+
+	// Yield is called between two rows, unless it is nil. It may call detach once, which copies that many
+	// bytes. The search then uses only Load, so the index may change.
+	Yield func(bytes int, detach func())
 }
 
 // Meter counts the work and the memory of a search in all its stages, and keeps the first error. After

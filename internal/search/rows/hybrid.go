@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/search/index"
 	"github.com/prakashpandey/vegadb/internal/search/query"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 	"github.com/prakashpandey/vegadb/internal/search/vector"
@@ -247,23 +246,18 @@ func (p *parser) planSimilar() {
 	f.similar.stage = stage{order: order{keys: []sortKey{{column: f.distance}}}, limit: v.K}
 }
 
-// runSides returns the best rows of both sides. A document that both have found has two rows.
-func (r *Request) runSides(x *index.Index, scope *index.Scope) (*Result, error) {
+// sides returns the requests for the best rows of both sides. A document that both find has two rows.
+func (r *Request) sides() (parts []*Request) {
 	f := r.fusion
-	both := &Result{}
 	for _, s := range []*side{&f.text, &f.similar} {
 		part := r.derive(s.query, &s.stage)
 		if s == &f.text {
 			part.score = r.score
 			part.columns[r.score] = r.columns[r.score]
 		}
-		result, err := part.Run(x, scope)
-		if err != nil {
-			return nil, err
-		}
-		both.rows = append(both.rows, result.rows...)
+		parts = append(parts, part)
 	}
-	return both, nil
+	return parts
 }
 
 // fuse ranks the rows of each side, which come from all nodes, and returns one row for each document among the best.

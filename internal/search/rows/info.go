@@ -8,8 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// OutOfMemory is the progress of an index that does not fit into memory.
+const OutOfMemory = -1
+
 // WriteInfo writes the reply of FT.INFO. progress is the share of the keys that have been indexed since
-// the index was started, from 0 to 1.
+// the index was started, from 0 to 1, or OutOfMemory.
 //
 // node-redis 4 reads the first 27 fields by position, so they must keep Redis's order. The figures
 // that describe Redis's own data structures are 0.
@@ -29,6 +32,10 @@ func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summ
 	}
 	definition = append(definition, "indexes_all", "false")
 
+	status := "OK"
+	if progress == OutOfMemory {
+		status = "OOM failure"
+	}
 	fields := []any{
 		"index_name", name,
 		"index_options", s.Options,
@@ -60,13 +67,13 @@ func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summ
 		"offset_bits_per_record_avg", 0.0,
 		"hash_indexing_failures", summary.Failures,
 		"total_indexing_time", 0.0,
-		"indexing", int(truthOf(progress < 1).number),
-		"percent_indexed", progress,
+		"indexing", int(truthOf(0 <= progress && progress < 1).number),
+		"percent_indexed", max(progress, 0),
 		"Index Errors", func() {
 			w.Pairs("indexing failures", summary.Failures,
 				"last indexing error", cmp.Or(summary.LastError, "N/A"),
 				"last indexing error key", cmp.Or(summary.LastErrorKey, "N/A"),
-				"background indexing status", "OK")
+				"background indexing status", status)
 		},
 	}
 	if s.StopWords != nil {

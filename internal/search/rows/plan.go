@@ -25,6 +25,7 @@ type Request struct {
 	command Command
 	schema  *schema.Schema
 	columns []column
+	indexed []*schema.Field // the fields whose values the columns take from the index
 	stages  []*stage
 	visible map[string]int // the columns that later steps can name, and that the reply shows
 
@@ -52,6 +53,7 @@ func (r *Request) derive(q *query.Query, only *stage) *Request {
 	}
 	return &Request{
 		Query: q, command: Aggregate, schema: r.schema, columns: columns, document: r.document, stages: []*stage{only},
+		indexed: r.indexed,
 	}
 }
 
@@ -171,13 +173,13 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 		return column{path: name}, false
 	case f.Kind == schema.Numeric && !(asStored && p.schema.JSON): // JSON can have an array there
 		c.field = f
-		c.read = func(e *execution) value { return optional(e.matches.Number(f, e.doc())) }
+		c.read = func(e *execution) value { return optional(e.indexedNumber(f)) }
 		if f.NoIndex && !f.Sortable {
 			c.path = f.Path
 		}
 	case f.Sortable && !asStored:
 		c.read = func(e *execution) value {
-			if s, ok := e.matches.Text(f, e.doc()); ok {
+			if s, ok := e.indexedText(f); ok {
 				return textOf(s)
 			}
 			return value{}
@@ -185,6 +187,9 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 		fallthrough
 	default:
 		c.path = f.Path
+	}
+	if f != nil && c.read != nil && !slices.Contains(p.indexed, f) {
+		p.indexed = append(p.indexed, f)
 	}
 	return c, true
 }

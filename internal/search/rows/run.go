@@ -31,25 +31,51 @@ func (r *Request) NeedsStatistics() bool { return r.score != 0 }
 // Run runs the query and the first stage on one index. The Result stays valid when the index or the
 // documents change.
 func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
+	parts := []*Request{r}
 	switch r.command {
 	case Hybrid:
-		return r.runSides(x, scope)
+		parts = r.sides()
 	case TagValues:
 		return r.listTags(x, scope)
 	}
-	matches, err := x.Match(r.Query, scope)
-	if err != nil {
-		return nil, err
+	// All parts find their matches first, so that they can leave the index together.
+	all := make([]*execution, len(parts))
+	for i, part := range parts {
+		all[i] = &execution{Request: part, Scope: scope}
+		all[i].match(x)
+		if scope.Err != nil {
+			return nil, scope.Err
+		}
 	}
-	first := r.stages[0]
-	needed := min(first.offset, unlimited-first.limit) + first.limit
-	isUnfiltered := len(first.formulas) == 0
-	result := &Result{total: matches.Len()}
-	if isUnfiltered && needed == 0 {
-		return result, nil
+	yield := newYield(scope, all)
+	result := &Result{}
+	for _, e := range all {
+		e.yield = yield
+		total, rows := e.runFirstStage()
+		result.total += total
+		result.rows = append(rows, result.rows...)
 	}
+	return result, scope.Flush()
+}
 
-	e := &execution{Request: r, Scope: scope, matches: matches}
+// rowsNeeded returns the end of the range that a stage keeps.
+func (s *stage) rowsNeeded() int { return min(s.offset, unlimited-s.limit) + s.limit }
+
+// match finds and scores the documents that the first stage must visit.
+func (e *execution) match(x *index.Index) {
+	r := e.Request
+	matches, err := x.Match(r.Query, e.Scope)
+	if err != nil {
+		return
+	}
+	e.matches = matches
+	e.matched = matches.Len()
+	first := r.stages[0]
+	needed := first.rowsNeeded()
+	isUnfiltered := len(first.formulas) == 0
+	if isUnfiltered && needed == 0 {
+		return
+	}
 	if r.NeedsStatistics() {
 		e.scores, e.Err = matches.Scores()
 	}
@@ -65,10 +91,15 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 	if by == (sortKey{column: r.score, descending: true}) && isUnfiltered && r.NeedsStatistics() {
 		e.docs, e.scores = bestScored(e.docs, e.scores, needed)
 	}
+}
 
-	best := topRows{order: &first.order, needed: needed}
+// runFirstStage returns the fields of a Result.
+func (e *execution) runFirstStage() (total int, rows []row) {
+	first := e.stages[0]
+	total = e.matched
+	best := topRows{order: &first.order, needed: first.rowsNeeded()}
 	groups := groupTable{grouping: first.group, byKey: map[string]int{}}
-	e.row = &row{values: make([]value, len(r.columns))}
+	e.row = &row{values: make([]value, len(e.columns))}
 	for i := 0; i < len(e.docs) && e.workOnRow(); i++ {
 		e.row.match = i
 		used := e.Used
@@ -77,7 +108,7 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 		e.Used = used // the row is charged again if it is kept
 		switch {
 		case !passes:
-			result.total--
+			total--
 		case first.group != nil:
 			groups.add(e)
 		default:
@@ -86,21 +117,21 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 		}
 	}
 
-	result.rows = groups.rows
+	rows = groups.rows
 	if first.group == nil {
 		best.prune(e)
-		result.rows = best.rows
+		rows = best.rows
 		clear(best.rows[len(best.rows):cap(best.rows)]) // the dropped rows are no longer charged
-		if r.complete != 0 {
+		if e.complete != 0 {
 			e.completeFirstPage(best.rows)
-			return result, e.Flush()
+			return total, rows
 		}
 		for i := 0; i < len(best.rows) && e.Work(1); i++ {
 			e.row = &best.rows[i]
 			e.read(false)
 		}
 	}
-	return result, e.Flush()
+	return total, rows
 }
 
 // execution is the state of one call of Run, DecodeResult or Reply.
@@ -113,6 +144,10 @@ type execution struct {
 	matches *index.Matches
 	docs    []uint32
 	scores  []float64 // of docs
+
+	matched  int
+	yield    func()    // offers the caller to continue without the index
+	detached *detached // nil until the caller accepts
 }
 
 func (e *execution) workOnRow() bool { return e.Work(1 + len(e.columns)/16) }
@@ -130,6 +165,9 @@ func (e *execution) copyText(b []byte) string {
 
 // key returns the key of the current row. Run reads it only on demand, because that is a cache miss.
 func (e *execution) key() string {
+	if e.detached != nil {
+		return e.detached.keys[e.row.match]
+	}
 	if e.matches != nil {
 		return e.matches.Key(e.doc())
 	}
@@ -140,6 +178,7 @@ func (e *execution) doc() uint32 { return e.docs[e.row.match] }
 
 // read fills the early columns of the current row, or all others.
 func (e *execution) read(early bool) {
+	e.yield()
 	needsDocument := !early && e.document != 0
 	for i := range e.columns {
 		c := &e.columns[i]

@@ -126,9 +126,13 @@ var errQueryTimeout = resp.Err(
 	"Timeout limit was reached: the router's request-timeout has ended the query, whatever its TIMEOUT is")
 
 // completeQuery is completeWithReply for a search, which may have been running when its deadline passed.
+// Libraries repeat a whole pipeline after CLUSTERDOWN, LOADING or TRYAGAIN, so a search does not use these codes.
 func completeQuery(f *forwardedRequest) {
-	if p := &f.parts[0]; statusOf(&p.reply, p.err) == wire.Timeout {
+	switch p := &f.parts[0]; statusOf(&p.reply, p.err) {
+	case wire.Timeout:
 		p.err = errQueryTimeout
+	case wire.Unavailable, wire.Loading, wire.WrongEpoch, wire.NotLeader:
+		p.err = request.ErrSearchIncomplete
 	}
 	completeWithReply(f)
 }

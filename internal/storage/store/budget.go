@@ -16,8 +16,8 @@ func (m *Memory) Within(budget *footprint.Budget) *Memory {
 // Budget returns the argument of Within, or nil.
 func (m *Memory) Budget() *footprint.Budget { return m.budget }
 
-// highestLimit returns the limit while the budget is not short.
-func (m *Memory) highestLimit() int64 {
+// HighestLimit returns the limit while the budget is not short.
+func (m *Memory) HighestLimit() int64 {
 	if !m.budget.Limited() {
 		return m.setting.Load()
 	}
@@ -31,7 +31,7 @@ func (m *Memory) highestLimit() int64 {
 // takes the memory, the data may keep half of the budget.
 func (m *Memory) affordableLimit() int64 {
 	affordable := max(m.Used(), m.Data()) + m.budget.Room() - m.budget.Headroom()/8
-	return min(max(affordable, m.budget.Size()/2), m.highestLimit())
+	return min(max(affordable, m.budget.Size()/2), m.HighestLimit())
 }
 
 // LowerLimit sets the limit to what the budget can afford. It is the last resort, after compaction and waiting.

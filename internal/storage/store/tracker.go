@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -65,6 +66,35 @@ func (t *Table) Track(o TrackOptions) *Tracker {
 	return k
 }
 
+// Fork returns a second tracker that keeps showing the last cut, even after k is cut again. That cut must pin.
+// Fork counts as a Read of k. The caller must stop the result.
+func (k *Tracker) Fork(wanted func(key []byte) bool) *Tracker {
+	options := k.TrackOptions
+	options.Wanted = wanted
+	options.Wake = nil
+	fork := k.table.Track(options)
+	Cut(true, fork)
+	for i := range k.changed {
+		stripe := &k.table.stripes[i]
+		stripe.Lock()
+		tooNew := fork.changed[i] // k has these keys too
+		fork.changed[i] = maps.Clone(k.changed[i])
+		for key, old := range k.changed[i] {
+			fork.pending.Add(1)
+			if old != nil {
+				fork.changed[i][key] = PinCollection(&old.Entry)
+			}
+		}
+		stripe.Unlock()
+		releaseAll(tooNew)
+	}
+	fork.bytes.Add(k.bytes.Load())
+	if k.Broken() {
+		fork.broken.Store(true)
+	}
+	return fork
+}
+
 // Stop breaks the tracker and removes it from its table. It may be called more than once.
 func (k *Tracker) Stop() {
 	t := k.table
@@ -87,6 +117,9 @@ func (k *Tracker) Broken() bool { return k.broken.Load() }
 // Pending returns the number of keys that have been noted since the last cut.
 func (k *Tracker) Pending() int { return int(k.pending.Load()) }
 
+// Bytes returns the memory that counts against MaxBytes.
+func (k *Tracker) Bytes() int64 { return k.bytes.Load() }
+
 // Cut returns the noted keys of some trackers, and forgets them. If pin is set, Read shows the tables as they are
 // now until the next cut: the first write to a key pins its old value.
 //
@@ -108,14 +141,18 @@ func Cut(pin bool, trackers ...*Tracker) (keys []string) {
 		k.table.UnlockAll()
 	}
 	for _, changed := range taken {
-		for key, old := range changed {
-			keys = append(keys, key)
-			if old != nil {
-				old.Release()
-			}
-		}
+		keys = slices.AppendSeq(keys, maps.Keys(changed))
+		releaseAll(changed)
 	}
 	return keys
+}
+
+func releaseAll(changed map[string]*Pinned) {
+	for _, old := range changed {
+		if old != nil {
+			old.Release()
+		}
+	}
 }
 
 // Read returns the collection that a wanted key had at the last cut, or its current one if that cut does not pin.

@@ -1,0 +1,236 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+)
+
+// build is the part of a localIndex that decides whether it answers, and how much memory it may take.
+type build struct {
+	buildingSince time.Time // zero: the scans have ended, and the index has caught up
+	advancedAt    time.Time // of a scan
+	// isEstablished is set once the index has been complete. Then it is never freed for lack of memory.
+	isEstablished bool
+
+	obstacle error    // why the last step could do nothing
+	failure  *failure // nil: the index is not freed
+	failures int
+
+	bytesPerKey     int64 // the most that a recent document has added
+	bytesFromWrites int64 // the growth that has not come from scans
+}
+
+// failure has the conditions under which an index did not fit.
+type failure struct {
+	spare, tableBytes int64
+	eviction          string
+	retryAt           time.Time // zero: only under better conditions
+}
+
+// indexStatus is a copy of the state of a localIndex, which never changes.
+type indexStatus struct {
+	stats.SearchIndex
+	build
+	followed int // replicas
+	isSparse bool
+}
+
+const (
+	// shortBuild is the age up to which a search waits for a build, instead of looking for another index.
+	shortBuild = 100 * time.Millisecond
+	// stallTimeout is the time without a step of a scan after which nobody waits for a build.
+	stallTimeout = 30 * time.Second
+	// firstRetry is the pause after a build has failed in a container that was short of memory.
+	firstRetry = 5 * time.Second
+
+	// codeIndexing is the error code of an unfinished index. After LOADING, which 0.2.0 uses, libraries repeat the
+	// whole pipeline with its writes.
+	codeIndexing = "INDEXING"
+)
+
+func (b *build) isBuilding() bool { return !b.buildingSince.IsZero() }
+
+func (b *build) startBuild() {
+	if !b.isBuilding() {
+		b.buildingSince = time.Now()
+	}
+}
+
+// state returns a value of wire.NodeStatus.Indexes.
+func (s *indexStatus) state() string {
+	idle := min(time.Since(s.advancedAt), time.Since(s.buildingSince))
+	switch {
+	case s.Failed, s.isBuilding() && idle > stallTimeout:
+		return wire.IndexStalled
+	case s.isBuilding():
+		return wire.IndexBuilding
+	}
+	return wire.IndexComplete
+}
+
+// declines reports whether a search should not wait for the index, because another one may answer sooner.
+func (x *localIndex) declines(ctx context.Context, b *barrier) bool {
+	status := x.status.Load()
+	if b.awaitsBuild || status.Failed || !status.isBuilding() {
+		return false
+	}
+	deadline, hasDeadline := ctx.Deadline()
+	isUrgent := hasDeadline && time.Until(deadline) < 10*shortBuild
+	return isUrgent || time.Since(status.buildingSince) > shortBuild
+}
+
+func (x *localIndex) buildingError() error {
+	status := x.status.Load()
+	return resp.Errorf(codeIndexing, "index %s is being built: %.0f%% scanned, %d changed keys to go; "+
+		"search again later, or raise TIMEOUT", x.name, 100*status.Progress, status.Backlog)
+}
+
+// isUnfinished reports whether err is the error of an index that is being built.
+func isUnfinished(err error) bool {
+	refusal, ok := errors.AsType[*resp.Error](err)
+	return ok && refusal.Code == codeIndexing
+}
+
+// isOutOfMemory reports whether err is the error of an index that does not fit.
+func isOutOfMemory(err error) bool {
+	refusal, ok := errors.AsType[*resp.Error](err)
+	return ok && refusal.Code == "OOM" && strings.HasPrefix(refusal.Text, "index ")
+}
+
+// isDeclined reports whether another index of the same documents might not have this error.
+func isDeclined(err error) bool { return isUnfinished(err) || isOutOfMemory(err) }
+
+// mustQueue reports whether a build must wait for an older one. If both grew together, the one that has always
+// fitted might be the first to run out of memory. A small index does not wait.
+func (x *localIndex) mustQueue() bool {
+	limit := x.data.Memory.Limit()
+	return x.isQueued.Load() && !x.isEstablished && limit > 0 && x.bytes() > memory.Slack(limit)
+}
+
+// ceiling returns the size of the node's data up to which the index may grow.
+func (x *localIndex) ceiling() int64 {
+	usage := x.data.Memory
+	own := x.bytes()
+	mayHaveFitted := x.isRestored && x.failures < 2
+	followsImport := x.bytesFromWrites > own/4 // these writes were admitted together with their index
+	if x.isEstablished || mayHaveFitted || followsImport || x.data.Limiter.Evictor.CanEvict() {
+		return memory.Ceiling(usage)
+	}
+	// A new index stops early enough that no write is refused or delayed for it.
+	slack := memory.Slack(usage.Limit())
+	affordable := usage.Data() + max(usage.Budget().Room(), slack-own)
+	return min(usage.Limit()-min(slack, own), affordable)
+}
+
+// lackMemory is called when the next document does not fit. It sets the obstacle, and frees a new index.
+func (x *localIndex) lackMemory() {
+	usage := x.data.Memory
+	if usage.Over() && x.data.Limiter.Evictor.CanEvict() {
+		x.obstacle = x.buildingError()
+		return
+	}
+	if !x.isEstablished {
+		x.failure = new(x.conditions())
+		// The shortage of a container may pass, for example with a snapshot.
+		if usage.Budget().Level() > footprint.Ample || usage.Limit() < usage.HighestLimit() {
+			x.failure.retryAt = time.Now().Add(firstRetry << min(2*x.failures, 16))
+		}
+		x.failures++
+	}
+	x.giveUp()
+}
+
+func (x *localIndex) conditions() failure {
+	usage := x.data.Memory
+	others := usage.Data() - x.status.Load().Bytes
+	return failure{
+		spare: cmp.Or(usage.HighestLimit(), 1<<60) - others, tableBytes: usage.TableBytes(),
+		eviction: x.data.Live.Current().Eviction,
+	}
+}
+
+// giveUp makes searches fail with OOM. It frees the index if that has a failure.
+func (x *localIndex) giveUp() {
+	x.obstacle = resp.Errorf("OOM", "index %s is incomplete, because it does not fit into memory-limit: "+
+		"delete keys, drop an index, or raise the limit", x.name)
+	if x.failure != nil && x.replicas != nil {
+		x.stopTrackers()
+		x.index = index.New(x.schema)
+		x.backlog = nil
+		x.postponed.Clear()
+	}
+}
+
+// staysFailed reports whether the index is freed, and another build would probably fail too.
+func (x *localIndex) staysFailed() bool {
+	then := x.failure
+	if then == nil {
+		return false
+	}
+	x.giveUp() // FT.DROPINDEX may have listed the keys
+	now := x.conditions()
+	hasMoreRoom := now.spare > then.spare+memory.Slack(x.data.Memory.Limit())
+	hasLessData := now.tableBytes < then.tableBytes/4*3
+	isDue := !then.retryAt.IsZero() && time.Now().After(then.retryAt)
+	if hasMoreRoom || hasLessData || isDue || now.eviction != then.eviction {
+		x.build = build{buildingSince: time.Now(), failures: x.failures}
+		timeutil.Signal(x.wake)
+	}
+	return x.failure != nil
+}
+
+// publish ends a step. It updates the status, and the memory that counts against the limit.
+func (x *localIndex) publish() {
+	status := &indexStatus{isSparse: x.index.IsSparse(), SearchIndex: stats.SearchIndex{
+		Database: x.database, Name: x.name, Failed: x.failure != nil || isOutOfMemory(x.obstacle),
+		Documents: int64(x.index.Len()), Bytes: x.bytes(), Backlog: int64(len(x.backlog) + x.postponed.Len()),
+	}}
+	scanned := float64(len(x.replicas))
+	for _, r := range x.replicas {
+		if r.tracker != nil {
+			status.followed++
+			status.Backlog += int64(r.tracker.Pending())
+		}
+		if r.scanning {
+			scanned -= 1 - float64(r.cursor)/scanEnd
+		}
+	}
+	status.Progress = scanned / float64(max(len(x.replicas), 1))
+	x.updateBuild(status.Backlog)
+	status.build = x.build
+
+	x.data.Memory.AddIndexBytes(status.Bytes - x.status.Swap(status).Bytes)
+	if x.obstacle == nil && !status.Failed {
+		x.growth.Set(status.Backlog * x.bytesPerKey)
+	} else {
+		x.growth.Set(0) // writes must not wait for an index that stands still
+	}
+	if len(x.backlog) == 0 && x.failure == nil {
+		x.data.Limiter.Evictor.IndexCaughtUp(x.tableBytes)
+	}
+}
+
+// updateBuild notices the end of a build. A starting node gets much of its data after the scans, from its log and
+// from the leaders. So there, a long backlog counts as a build.
+func (x *localIndex) updateBuild(backlog int64) {
+	isStarting := x.data.Node.Starting()
+	switch {
+	case x.failure != nil:
+	case isStarting && backlog > keysPerStep:
+		x.startBuild()
+	case !x.isBehind(false):
+		x.buildingSince = time.Time{}
+		x.isEstablished = x.isEstablished || !isStarting
+	}
+}

@@ -1,0 +1,161 @@
+package search
+
+import (
+	"context"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// A node reads the definitions at these intervals, and whenever they change in its own replica. A search does not
+// depend on that: it reads them itself.
+const (
+	watchInterval    = time.Second
+	startingInterval = 100 * time.Millisecond
+)
+
+// watch keeps the indexes in line with the definitions, until the service ends.
+func (s *Service) watch() {
+	changed := make(chan struct{}, 1)
+	// An import often follows FT.CREATE immediately. It must not fill the memory before the index exists.
+	growth := s.data.Limiter.NewBacklog()
+	defer growth.Set(0)
+	options := store.TrackOptions{Database: database.All, Wake: changed, Wanted: func(key []byte) bool {
+		if database.IsIndexKey(key) {
+			growth.Outdate()
+			timeutil.Signal(changed)
+		}
+		return false
+	}}
+	for db := range database.Count {
+		options.Prefixes = append(options.Prefixes, string(database.IndexKey(db)))
+	}
+	var tracked *partition.Partition
+	var tracker *store.Tracker
+	stopTracker := func() {
+		if tracker != nil {
+			tracker.Stop()
+		}
+	}
+	defer stopTracker()
+
+	for !s.data.Set.Ready() {
+		if !timeutil.Sleep(s.data.Ctx, refreshDelay) {
+			return
+		}
+	}
+	ticker := time.NewTicker(startingInterval)
+	defer ticker.Stop()
+	for {
+		if s.data.Set.Ready() {
+			p := s.data.Partitions[partitionOfDefinitions(s.data.Slots.Load())]
+			if p != tracked || tracker.Broken() {
+				stopTracker()
+				tracked = p
+				tracker = p.Table.Track(options)
+			}
+			isStarting := s.data.Node.Starting()
+			if s.reconcile(p) == nil && !isStarting && !s.hasStarted.Swap(true) {
+				ticker.Reset(watchInterval)
+			}
+		}
+		growth.Set(0)
+		select {
+		case <-s.data.Ctx.Done():
+			return
+		case <-changed:
+			growth.Outdate() // the change may have come before Set
+			timeutil.Sleep(s.data.Ctx, refreshDelay)
+		case <-ticker.C:
+			s.wakeAll()
+			s.cursors.expire()
+		}
+	}
+}
+
+// wakeAll lets the indexes notice that replicas have come or gone, or that memory is free.
+func (s *Service) wakeAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, x := range s.indexes {
+		timeutil.Signal(x.wake)
+	}
+}
+
+// reconcile builds the indexes that are defined, and frees those that are no longer needed. p has the definitions.
+func (s *Service) reconcile(p *partition.Partition) error {
+	if s.data.ClusterVersion.Current() < clusterversion.V2 {
+		return nil
+	}
+	s.retireSparse()
+	all, err := s.openAll(p)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defined := map[*localIndex]bool{}
+	standsIn := map[*localIndex]bool{}
+	olderIsBuilding := false
+	for _, x := range all {
+		defined[x] = true
+		standsIn[s.standInLocked(x)] = true
+		x.isQueued.Store(olderIsBuilding)
+		olderIsBuilding = olderIsBuilding || (x.isRestored && x.status.Load().state() == wire.IndexBuilding)
+	}
+	for id, x := range s.indexes {
+		// A search may have seen a newer definition than this node's replica had a moment ago.
+		wasUsed := x.used.Swap(false) && !x.status.Load().Failed
+		x.obsolete.Store(!defined[x])
+		if !defined[x] && !standsIn[x] && !wasUsed {
+			x.stop()
+			delete(s.indexes, id)
+		}
+	}
+	return nil
+}
+
+// retireSparse makes open start again with each index whose memory is mostly unused after deletions.
+func (s *Service) retireSparse() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, x := range s.indexes {
+		retired := "sparse " + id
+		status := x.status.Load()
+		// An index that is out of memory is also sparse, if it has dropped a huge document.
+		isWorthIt := status.isSparse && status.isEstablished && !status.Failed
+		if isWorthIt && !x.obsolete.Load() && s.indexes[retired] == nil {
+			x.obsolete.Store(true)
+			delete(s.indexes, id)
+			s.indexes[retired] = x
+		}
+	}
+}
+
+// openAll opens the indexes of all databases, and returns them, the oldest of each database first. Their definitions
+// may be slightly out of date.
+func (s *Service) openAll(p *partition.Partition) (all []*localIndex, err error) {
+	ctx, cancel := context.WithTimeout(s.data.Ctx, watchInterval)
+	defer cancel()
+	fetched, err := s.fetchDefinitions(ctx, !s.data.Clustered || s.data.Leadership.HasReplica(p))
+	if err != nil {
+		return nil, err
+	}
+	for db := range database.Count {
+		set, err := s.definitionsOf(db, fetched)
+		if err != nil {
+			return nil, err
+		}
+		for i := range set {
+			if x, err := s.open(db, &set[i]); err == nil { // a search reports the error
+				all = append(all, x)
+			}
+		}
+	}
+	return all, nil
+}

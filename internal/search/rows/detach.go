@@ -1,0 +1,107 @@
+package rows
+
+import (
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/query"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// detached has the keys and values that a search has copied from its index. The slices are parallel to
+// execution.docs. The strings share their bytes with the index, which never changes them.
+type detached struct {
+	keys    []string
+	numbers map[*schema.Field][]float64 // NaN: absent
+	texts   map[*schema.Field][]string
+}
+
+// newYield returns the function that calls Scope.Yield, until that has detached all parts of a request.
+func newYield(scope *index.Scope, parts []*execution) func() {
+	const stringBytes = 16
+	bytes := 0
+	for _, e := range parts {
+		bytes += stringBytes * len(e.docs) * (1 + len(e.indexed))
+	}
+	detach := func() {
+		for _, e := range parts {
+			e.copyFromIndex()
+		}
+	}
+	return func() {
+		if scope.Yield != nil && parts[0].detached == nil {
+			scope.Yield(bytes, detach)
+		}
+	}
+}
+
+func (e *execution) copyFromIndex() {
+	d := &detached{numbers: map[*schema.Field][]float64{}, texts: map[*schema.Field][]string{}}
+	d.keys = make([]string, len(e.docs))
+	for i, doc := range e.docs {
+		d.keys[i] = e.matches.Key(doc)
+	}
+	for _, f := range e.indexed {
+		if f.Kind == schema.Numeric {
+			d.numbers[f] = copyColumn(f, e.docs, e.matches.Number)
+		} else {
+			d.texts[f] = copyColumn(f, e.docs, e.matches.Text)
+		}
+	}
+	e.detached = d
+}
+
+func copyColumn[T any](f *schema.Field, docs []uint32, read func(*schema.Field, uint32) (T, bool)) []T {
+	values := make([]T, len(docs))
+	for i, doc := range docs {
+		values[i], _ = read(f, doc)
+	}
+	return values
+}
+
+// indexedNumber is index.Matches.Number for the current row.
+func (e *execution) indexedNumber(f *schema.Field) (float64, bool) {
+	if e.detached == nil {
+		return e.matches.Number(f, e.doc())
+	}
+	n := e.detached.numbers[f][e.row.match]
+	return n, !math.IsNaN(n)
+}
+
+// indexedText is index.Matches.Text for the current row.
+func (e *execution) indexedText(f *schema.Field) (string, bool) {
+	if e.detached == nil {
+		return e.matches.Text(f, e.doc())
+	}
+	text := e.detached.texts[f][e.row.match]
+	return text, text != ""
+}
+
+// FieldsNeeded returns how many of the schema's first fields an index must have to run the request.
+func (r *Request) FieldsNeeded() (count int) {
+	switch r.command {
+	case Hybrid:
+		sides := r.sides()
+		return max(sides[0].FieldsNeeded(), sides[1].FieldsNeeded())
+	case TagValues:
+		return r.tags.Number + 1
+	}
+	need := func(fields ...*schema.Field) {
+		for _, f := range fields {
+			count = max(count, f.Number+1)
+		}
+	}
+	var visit func(*query.Node)
+	visit = func(n *query.Node) {
+		need(n.Fields...)
+		for _, child := range n.Children {
+			visit(child)
+		}
+	}
+	visit(r.Query.Root)
+	if r.Query.KNN != nil {
+		need(r.Query.KNN.Field)
+	}
+	need(r.indexed...)
+	return count
+}
