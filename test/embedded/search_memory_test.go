@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -187,9 +188,11 @@ func TestSearch_AsksOtherNodesIfItsOwnIndexIsIncomplete(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 3, func(c *vegadb.Config) {
-			if filepath.Base(c.DataDir) != "node3" {
-				c.MemoryLimit = searchMemoryLimit / 2
-			}
+			c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) {
+				if filepath.Base(o.Dir) != "node3" {
+					o.MemoryLimit = searchMemoryLimit / 2
+				}
+			}}
 		})
 		time.Sleep(5 * time.Second) // the nodes' starts are over
 		c := newSearcher(t, cluster.Addrs()[0], 0)
