@@ -146,7 +146,7 @@ var mayImport = map[string]string{
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
 	"testkit/enginetest":   testedProduct + "testkit/... auth engine/dataset request script",
 	"testkit/faultyserver": ". cli/servercmd node testkit/faultfs",
-	"sim/...":              testedProduct + "testkit/... sim/...",
+	"sim/...":              testedProduct + "engine/search testkit/... sim/...",
 	"lab/...":              testedProduct + "testkit/... sim/... lab/...",
 	"test/...":             "",
 	"scripts/...":          "",
