@@ -118,13 +118,21 @@ func (x *localIndex) mustQueue() bool {
 	return x.isQueued.Load() && !x.isEstablished && limit > 0 && x.bytes() > memory.Slack(limit)
 }
 
+// mayHaveFitted reports whether the index may have been complete before the node restarted.
+func (x *localIndex) mayHaveFitted() bool { return x.isRestored && x.failures < 2 }
+
 // ceiling returns the size of the node's data up to which the index may grow.
 func (x *localIndex) ceiling() int64 {
 	usage := x.data.Memory
 	own := x.bytes()
-	mayHaveFitted := x.isRestored && x.failures < 2
 	followsImport := x.bytesFromWrites > own/4 // these writes were admitted together with their index
-	if x.isEstablished || mayHaveFitted || followsImport || x.data.Limiter.Evictor.CanEvict() {
+	wasAdmitted := x.isEstablished || x.mayHaveFitted() || followsImport
+	if budget := usage.Budget(); wasAdmitted && budget.Limited() {
+		// The limit may have been lowered since the writes, so their index may use the rest of the budget.
+		affordable := usage.Data() + (budget.Size()-budget.Used())/2
+		return max(memory.Ceiling(usage), min(affordable, usage.HighestLimit()/4*5))
+	}
+	if wasAdmitted || x.data.Limiter.Evictor.CanEvict() {
 		return memory.Ceiling(usage)
 	}
 	// A new index stops early enough that no write is refused or delayed for it.
@@ -136,7 +144,9 @@ func (x *localIndex) ceiling() int64 {
 // lackMemory is called when the next document does not fit. It sets the obstacle, and frees a new index.
 func (x *localIndex) lackMemory() {
 	usage := x.data.Memory
-	if usage.Over() && x.data.Limiter.Evictor.CanEvict() {
+	awaitsEviction := usage.Over() && x.data.Limiter.Evictor.CanEvict()
+	awaitsCollector := x.mayHaveFitted() && usage.Budget().Room() < 0 && time.Since(x.advancedAt) < firstRetry
+	if awaitsEviction || awaitsCollector {
 		x.obstacle = x.buildingError()
 		return
 	}

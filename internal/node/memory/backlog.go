@@ -91,6 +91,7 @@ func (l *Limiter) awaitsIndexes(proposed int64) bool {
 	if needed == 0 || limit < MinLimit {
 		return false
 	}
-	free := min(limit-l.Usage.Data(), l.Usage.Budget().Room())
-	return needed > max(free, 0)+Slack(limit)
+	// An index is on Go's heap, so a container also pays for its garbage.
+	free := min(limit-l.Usage.Data(), l.Usage.Budget().Room()/3)
+	return needed > max(free, 0)+Slack(limit)/2
 }
