@@ -50,8 +50,8 @@
 //   - The rules of a user, the caches and the limiter have a maximum size.
 //
 // Checking a password takes tens to hundreds of milliseconds. Logins and changes block for that
-// time, so do not call them from an event loop. Successful logins are cached until the users change, so a
-// client can reconnect within a microsecond. So are wrong logins, for the address that has sent them. The
+// time, so do not call them from an event loop. A successful login is cached while its user has that password,
+// and equal logins share one check. A wrong login is cached for its address, until the users change. The
 // caches hold only a MAC of name and password. Its key exists only in this process.
 //
 // There are no password policies, and no logins by certificates. See docs/decisions/0065, 0079, 0108 and 0122.

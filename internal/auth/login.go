@@ -144,17 +144,26 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 // check compares the password with those of the user. It costs the same for all users, known or not,
 // unless a password with a fast hash is right.
 func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*User, error) {
-	if u := t.recall(mac); u != nil {
-		return u, nil
-	}
 	var hashes passwords
 	u := t.users[name]
 	if u != nil && u.enabled {
 		hashes = u.passwords
 	}
+	if s.logins.matches(mac, hashes) {
+		return u, nil
+	}
+	finish := s.logins.awaitEqual(mac)
+	defer finish()
+	if s.logins.matches(mac, hashes) {
+		return u, nil
+	}
 	s.slots <- struct{}{}
 	defer func() { <-s.slots }()
-	right := len(hashes.matching(password, s.derive)) > 0
+	if s.logins.matches(mac, hashes) { // the first check may have used older passwords
+		return u, nil
+	}
+	matching := hashes.matching(password, s.derive)
+	right := len(matching) > 0
 	if spent := hashes.cost(); spent < t.cost && (!right || spent > 0) {
 		if _, err := s.derive(password, make([]byte, saltBytes), t.cost-spent); err != nil {
 			return nil, ErrWrong
@@ -163,7 +172,7 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	if !right {
 		return nil, ErrWrong
 	}
-	t.remember(mac, u)
+	s.logins.remember(mac, matching[0])
 	return u, nil
 }
 
@@ -175,18 +184,6 @@ func (s *Users) mac(name, password string) (out [sha256.Size]byte) {
 	io.WriteString(h, password)
 	h.Sum(out[:0])
 	return out
-}
-
-func (t *table) recall(mac [sha256.Size]byte) *User {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.remembered[mac]
-}
-
-func (t *table) remember(mac [sha256.Size]byte, u *User) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	putBounded(t.remembered, mac, u)
 }
 
 // putBounded adds an entry to a cache. If the cache is full, a random entry is removed first.

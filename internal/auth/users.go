@@ -2,7 +2,6 @@ package auth
 
 import (
 	"crypto/rand"
-	"crypto/sha256"
 	"fmt"
 	"runtime"
 	"sync"
@@ -25,6 +24,7 @@ type Users struct {
 	derive deriveFunc
 	slots  chan struct{} // limits the number of simultaneous password checks
 	macKey [32]byte      // random key of this process
+	logins *loginCache
 
 	learning         sync.Mutex // held while revisions or table is replaced
 	following        bool       // guarded by learning; table follows the newest revision
@@ -43,9 +43,8 @@ type table struct {
 	users      userSet
 	cost       int // PBKDF2 iterations for every login: the most that a user needs
 
-	mu         sync.Mutex
-	remembered map[[sha256.Size]byte]*User // guarded by mu; key: MAC of name and password
-	attempts   map[attemptKey]*attempt     // guarded by mu
+	mu       sync.Mutex
+	attempts map[attemptKey]*attempt // guarded by mu
 }
 
 // NewUsers returns Users that accept no login until Follow is called. If protected is set, the user
@@ -56,6 +55,7 @@ func NewUsers(commands *command.Table, protected bool) *Users {
 		commands:  newCommandTable(commands),
 		protected: protected,
 		derive:    derive,
+		logins:    newLoginCache(),
 		slots:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	rand.Read(s.macKey[:]) // never fails: see its documentation
@@ -129,7 +129,6 @@ func (s *Users) replace(users userSet, revision uint64) {
 		generation: old.generation + 1,
 		revision:   revision,
 		users:      users,
-		remembered: map[[sha256.Size]byte]*User{},
 		attempts:   map[attemptKey]*attempt{},
 	}
 	// As in Redis, a connection outlives a change of its user's password, but not the user's removal. If

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -107,12 +108,12 @@ func TestLogin_RememberedLoginsAreBounded(t *testing.T) {
 	must(t, s.Install("user ann on >right", 1))
 	tab := s.table.Load()
 	for i := range 2 * maxRemembered {
-		tab.remember([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}, &User{})
+		s.logins.remember([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}, stored{})
 		s.Authenticate("ann", fmt.Sprint(i))
 	}
-	if len(tab.remembered) != maxRemembered || len(tab.attempts) != maxRemembered {
+	if len(s.logins.right) != maxRemembered || len(tab.attempts) != maxRemembered {
 		t.Errorf("%d right and %d wrong logins are remembered, want %d of each",
-			len(tab.remembered), len(tab.attempts), maxRemembered)
+			len(s.logins.right), len(tab.attempts), maxRemembered)
 	}
 }
 
@@ -346,5 +347,62 @@ func TestLogin_FailsIfThePasswordIsReplacedDuringTheCheck(t *testing.T) {
 	}
 	if _, err := s.Authenticate("bob", "build"); err != ErrWrong {
 		t.Errorf("the old password: %v", err)
+	}
+}
+
+func TestLogin_AddressesShareTheHashOfARightPasswordButNotOfAGuess(t *testing.T) {
+	const pods = 40
+	users := "user shop on #" + hash(t, "right")
+	for password, wantHashes := range map[string]int64{"right": 1, "guess": pods} {
+		synctest.Test(t, func(t *testing.T) {
+			s := NewUsers(types.Table(), false)
+			s.slots = make(chan struct{}, 8)
+			var hashes atomic.Int64
+			release := make(chan struct{})
+			s.derive = func(password string, salt []byte, n int) ([]byte, error) {
+				hashes.Add(1)
+				<-release
+				return derive(password, salt, n)
+			}
+			l := frozenLimiter(1)
+			for i := range pods {
+				must(t, s.Install(users, uint64(i+1))) // a change in the middle does not matter
+				go func() {
+					addr := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
+					_, err := s.Login(l, addr, "shop", password)
+					limited := l.Take(addr) != nil
+					if wrong := password != "right"; (err != nil) != wrong || limited != wrong {
+						t.Errorf("Login(%q) = %v, and uses up the limit: %t", password, err, limited)
+					}
+				}()
+				synctest.Wait()
+			}
+			close(release)
+			synctest.Wait()
+			if got := hashes.Load(); got != wantHashes {
+				t.Errorf("%d logins with %q cost %d hashes, want %d", pods, password, got, wantHashes)
+			}
+		})
+	}
+}
+
+func TestLogin_IsRememberedWhileTheUserHasThePassword(t *testing.T) {
+	s, _, spent := someUsers(t)
+	_, err := s.Authenticate("alice", "wonder")
+	must(t, err)
+	for _, step := range []struct {
+		user, rule string
+		logsIn     bool
+	}{
+		{"bob", "off", true}, {"alice", "-set", true}, {"alice", "off", false},
+		{"alice", "on", true}, {"alice", "resetpass", false},
+	} {
+		must(t, s.SetUser(t.Context(), everybody, step.user, []string{step.rule}))
+		spent.Store(0)
+		u, err := s.Authenticate("alice", "wonder")
+		if (u == s.Find("alice")) != step.logsIn || (spent.Load() == 0) != step.logsIn {
+			t.Errorf("after %s %s: got %v for %d iterations, want a cached login: %t",
+				step.user, step.rule, err, spent.Load(), step.logsIn)
+		}
 	}
 }
