@@ -176,7 +176,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		switch {
 		case errors.Is(err, rdb.ErrAppendOnly):
 			advice = "the loaded keys lack the later writes: delete them"
-		case errors.Is(err, rdb.ErrDamaged):
+		case errors.Is(err, rdb.ErrDamaged), errors.Is(err, rdb.ErrNoChecksum):
 			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
 		case errors.As(err, new(rdb.UnsupportedError)): // --skip does not get past such a record
 			advice = "VegaDB has only the keys before it"
@@ -186,6 +186,9 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		return &loader.PartialError{Err: err, Advice: advice}
 	}
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
+		if warning := snapshot.File.Warning(); warning != "" {
+			a.note("warning:", warning)
+		}
 		for _, what := range snapshot.File.LeftOut {
 			a.note("left out:", what)
 		}

@@ -40,12 +40,14 @@
 //
 // # Versions
 //
-// This package reads all types that Redis 2 to 8 and Valkey 7.2 to 9 write, except arrays and those
+// This package reads all types that Redis 2 to 8.8 and Valkey 7.2 to 9.1 write, except arrays and those
 // of unknown modules (module.go), and writes only types that Redis 7.0 and later can read (hashes
 // with fields that expire: Redis 7.4; streams with producers or released entries: Redis 8.6, 8.8).
 // From type 22 on, the meaning depends on the program, which
 // the signature names. A Reader goes on after an array or the value of such a module; only decoding
 // it fails.
+//
+// A file of a newer version is read up to its first unknown record, and must have a checksum.
 //
 // # Left out
 //

@@ -13,6 +13,7 @@ import (
 
 // Opcodes between the keys of a file.
 const (
+	opHashTemplate = 0xf2 // Redis 8.10; Valkey 9.2 uses it for commands inside a snapshot
 	opSlotImport   = 0xf3 // Valkey 9; Redis 8.6 uses it for metadata of keys
 	opSlotInfo     = 0xf4
 	opLibrary      = 0xf5
@@ -31,7 +32,7 @@ const (
 // number their types from 0 upward, and their opcodes far above: Redis Enterprise has 107.
 const firstOpcode = 64
 
-// The newest versions of files that this package knows.
+// The newest versions of files that this package knows. For newer ones, see Reader.Warning.
 const (
 	newestRedis  = 14
 	newestValkey = 80
@@ -42,6 +43,10 @@ var ErrCutOff = errors.New("the file ends too early")
 
 // ErrDamaged is the error for a file whose checksum is wrong. Any key that was read may be wrong.
 var ErrDamaged = errors.New("the checksum is wrong: the file is damaged")
+
+// ErrNoChecksum is the error for a file of a newer version that has no checksum.
+var ErrNoChecksum = errors.New("the file has a newer format than VegaDB knows, and no checksum: " +
+	"save it again with rdbchecksum yes")
 
 // ErrImporting is the error for a file that Valkey has written while slots were moving to it.
 var ErrImporting = errors.New("the server was importing slots, " +
@@ -103,10 +108,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	redis := bytes.HasPrefix(head, []byte("REDIS"))
 	valkey := bytes.HasPrefix(head, []byte("VALKEY"))
 	digits := bytes.TrimPrefix(head, []byte("REDIS"))
-	newest := newestRedis
 	if valkey {
 		digits = head[len("VALKEY"):]
-		newest = newestValkey
 	}
 	version, err := strconv.Atoi(string(digits))
 	switch {
@@ -116,14 +119,34 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, ErrAppendOnly
 	case (!redis && !valkey) || err != nil:
 		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
-	case version > newest:
-		return nil, fmt.Errorf(
-			"the file has version %d of the format, and this program knows them up to %d: use a newer VegaDB",
-			version, newest)
 	}
 	r.Version = version
 	r.Valkey = valkey
 	return r, nil
+}
+
+// isNewer reports whether the file's version is above those that this package knows.
+func (r *Reader) isNewer() bool {
+	if r.Valkey {
+		return r.Version > newestValkey
+	}
+	return r.Version > newestRedis
+}
+
+// Warning returns a text for the user if the file has a newer version than this package knows; otherwise "".
+// Call it after the whole file was read without an error.
+func (r *Reader) Warning() string {
+	if !r.isNewer() {
+		return ""
+	}
+	return fmt.Sprintf("the snapshot has version %d of the format, which is newer than VegaDB knows; "+
+		"it was accepted because all its records are known and its checksum is correct", r.Version)
+}
+
+// unsupported returns the error for a record whose end the reader cannot find.
+func (r *Reader) unsupported(code uint8) error {
+	usesTemplate := code == opHashTemplate || (code >= codeFirstCompactHash && code <= codeLastCompactHash)
+	return UnsupportedError{Code: code, valkey: r.Valkey, compactHash: usesTemplate && !r.Valkey}
 }
 
 // readBytes is how much a Reader reads at once, at most.
@@ -282,7 +305,7 @@ func (r *Reader) entry(code uint8) bool {
 		r.d.skip(shape)
 	}
 	if shape == "" { // also after an error: the record may have no key
-		r.d.err = UnsupportedError{Code: code}
+		r.d.err = r.unsupported(code)
 	}
 	all := r.buf[r.begin:]
 	key := decoder{b: all[1:max(value, 1)], scratch: r.d.scratch[:0]}
@@ -386,7 +409,7 @@ func (r *Reader) between(code uint8) error {
 		r.leaveOut("metadata that modules have added to keys")
 		d.skip("(4m)")
 	default:
-		return UnsupportedError{Code: code}
+		return r.unsupported(code)
 	}
 	return d.err
 }
@@ -407,6 +430,8 @@ func (r *Reader) end() bool {
 	switch got := r.d.u64(); {
 	case r.d.err != nil:
 		return r.stop(r.size(), r.d.err)
+	case got == 0 && r.isNewer():
+		return r.stop(r.at(), ErrNoChecksum)
 	case got != 0 && got != want:
 		return r.stop(r.at(), ErrDamaged)
 	}

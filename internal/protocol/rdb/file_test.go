@@ -27,6 +27,8 @@ func describe(in io.Reader) string {
 	}
 	if parts = append(parts, r.LeftOut...); r.Err() != nil {
 		parts = append(parts, r.Err().Error())
+	} else if r.Warning() != "" {
+		parts = append(parts, r.Warning())
 	}
 	return strings.Join(parts, "; ")
 }
@@ -36,6 +38,14 @@ const (
 	vectorset = "\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00"                    // the ID of that module's type
 	allItems  = "\x01\x07" + "\x02\x07" + "\x03abcd" + "\x04abcdefgh" + "\x05\x02ab" + "\x00"
 )
+
+const accepted = " of the format, which is newer than VegaDB knows; it was accepted"
+
+// summed completes a file with the key z and a checksum.
+func summed(start string) string {
+	file := []byte(start + "\x00\x01z\x01v\xff")
+	return string(le.AppendUint64(file, checksum(0, file)))
+}
 
 var dialects = []struct{ name, file, want string }{
 	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module that VegaDB does not have: its type is vectorset; 0/z`},
@@ -52,8 +62,18 @@ var dialects = []struct{ name, file, want string }{
 	{"107 of Redis Enterprise", "REDIS0012\x6b\x28" + lastKey, "at byte 9: record type 107"},
 	{"unknown type without a key", "REDIS0012\x3f\x28" + lastKey, `at byte 9: key "": record type 63`},
 	{"246", "REDIS0010\xf6" + lastKey, "at byte 9: record type 246 (0xf6)"},
-	{"newer Redis", "REDIS0099" + lastKey, "the file has version 99"},
-	{"newer Valkey", "VALKEY099" + lastKey, "the file has version 99"},
+	{"newest known Redis", summed("REDIS0014"), "0/z"},
+	{"newest known Valkey", summed("VALKEY080"), "0/z"},
+	{"newer Redis", summed("REDIS0015"), "0/z; the snapshot has version 15" + accepted},
+	{"newer Valkey", summed("VALKEY081"), "0/z; the snapshot has version 81" + accepted},
+	{"newer and damaged", "REDIS0016" + summed("REDIS0015")[9:], "0/z; at byte 23: the checksum is wrong"},
+	{"newer without a checksum", "REDIS0015" + lastKey, "0/z; at byte 23: " + ErrNoChecksum.Error()},
+	{"newer with an unknown type", summed("REDIS0017\x21\x01k"), `at byte 9: key "k": record type 33`},
+	{"242 of Redis", "REDIS0015\xf2", "at byte 9: the snapshot has compact hashes"},
+	{"242 of Valkey", "VALKEY081\xf2", "at byte 9: record type 242 (0xf2) of Valkey"},
+	{"30 of Redis", "REDIS0015\x1e\x01h", `at byte 9: key "h": the snapshot has compact hashes`},
+	{"30 of Valkey", "VALKEY081\x1e\x01h", `at byte 9: key "h": record type 30`},
+	{"28 of Valkey", "VALKEY081\x1c\x01h", `at byte 9: key "h": record type 28`},
 }
 
 func TestFile_SignatureDecidesWhatANumberMeans(t *testing.T) {

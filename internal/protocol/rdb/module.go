@@ -20,7 +20,9 @@ type ModuleValue struct {
 }
 
 // Unsupported returns the error for a value whose module or version VegaDB cannot read.
-func (m *ModuleValue) Unsupported() error { return UnsupportedError{codeModule, m.Name, m.Version} }
+func (m *ModuleValue) Unsupported() error {
+	return UnsupportedError{Code: codeModule, Module: m.Name, Version: m.Version}
+}
 
 // Item is a number or a string in a ModuleValue.
 type Item struct {

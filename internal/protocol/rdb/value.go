@@ -90,6 +90,9 @@ const (
 	codeStream4      = 26 // Redis 8.6
 	codeStream5      = 27 // Redis 8.8
 	codeArray        = 28 // Redis 8.8
+
+	codeFirstCompactHash = 29 // Redis 8.10
+	codeLastCompactHash  = 32
 )
 
 var (
@@ -103,6 +106,9 @@ type UnsupportedError struct {
 	// Module and Version are the name of a module's type and the version of its format.
 	Module  string
 	Version int
+
+	// Only a Reader sets these, because a file's signature decides what a code means.
+	valkey, compactHash bool
 }
 
 func (e UnsupportedError) Error() string {
@@ -112,6 +118,14 @@ func (e UnsupportedError) Error() string {
 			"if it is an old one, let Redis 8.8 load the data and save it again", e.Version, e.Module)
 	case e.Code == codeModule:
 		return "the value belongs to a module that VegaDB does not have: its type is " + e.Module
+	case e.compactHash:
+		return "the snapshot has compact hashes (hash templates) of Redis 8.10, which VegaDB cannot read: " +
+			"in Redis, set hash-min-template-entries and hash-rdb-load-min-template-entries to 0, " +
+			"stop using HIMPORT, rewrite each hash whose OBJECT ENCODING starts with template " +
+			"(HGETALL, DEL, HSET, and its expiry), and save again"
+	case e.valkey:
+		return fmt.Sprintf("record type %d (%#x) of Valkey is unknown to this version: use a newer VegaDB, "+
+			"or copy the keys into Valkey 9.0 and save them there", e.Code, e.Code)
 	case e.Code == codeArray:
 		return "the value is an array of Redis 8.8, a type that VegaDB does not have"
 	}
@@ -120,7 +134,9 @@ func (e UnsupportedError) Error() string {
 }
 
 // Skippable reports whether a Reader finds the keys behind such a value.
-func (e UnsupportedError) Skippable() bool { return e.Code == codeModule || e.Code == codeArray }
+func (e UnsupportedError) Skippable() bool {
+	return e.Code == codeModule || (e.Code == codeArray && !e.valkey)
+}
 
 // valueTo reads a value of a type into v, and reuses its room for elements.
 func (d *decoder) valueTo(v *Value, code uint8) error {

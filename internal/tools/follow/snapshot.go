@@ -42,8 +42,13 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 			f.omitOther("%v", err)
 		}
 	}
+	before := f.Progress.Loaded.Load()
 	if err := loader.Load(f.ctx, &noting{snapshot, f, in}, o, &f.Progress); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; the copy is incomplete (keys written to VegaDB: %d)",
+			err, f.Progress.Loaded.Load()-before)
+	}
+	if warning := snapshot.File.Warning(); warning != "" {
+		f.o.Tell("warning: %s", warning)
 	}
 	rest = snapshot.File.Rest()
 	if n := len(link.Mark); n > 0 {

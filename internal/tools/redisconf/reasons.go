@@ -104,6 +104,8 @@ var unneeded = []struct{ reason, names string }{
 		active-defrag-ignore-bytes active-defrag-max-scan-fields active-defrag-threshold-lower
 		active-defrag-threshold-upper array-slice-size array-sparse-kmax array-sparse-kmin
 		events-per-io-thread hash-seed jemalloc-bg-thread lazyexpire-nested-arbitrary-keys
+		hash-max-template-entries hash-min-template-entries hash-rdb-load-max-template-entries
+		hash-rdb-load-min-template-entries hash-rdb-load-template-disassembly-threshold
 		list-max-ziplist-entries list-max-ziplist-value lookahead max-new-connections-per-cycle
 		max-new-tls-connections-per-cycle maxmemory-eviction-tenacity min-io-threads-avoid-copy-reply
 		min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded

@@ -91,6 +91,9 @@ func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries
 	if err != nil {
 		return 0, nil, err
 	}
+	if warning := r.Warning(); warning != "" {
+		i.Logger.Warn(warning, "file", i.Name)
+	}
 	for _, what := range r.LeftOut {
 		i.Logger.Warn("not imported", "file", i.Name, "what", what)
 	}
