@@ -46,6 +46,7 @@ RUN cd /usr/local && chmod 755 bin/*.sh \
  && for name in redis valkey; do ln -s vega-server libexec/$name-server && ln -s /usr/bin/valkey-cli bin/$name-cli; done
 
 # Variables rank below flags and a redis.conf, so arguments add to these defaults.
+# VEGA_PROTECTED_MODE also makes the server check for the variables and volumes of other images.
 ENV VEGA_ADDR=0.0.0.0:6379 VEGA_DATA_DIR=/data VEGA_PROTECTED_MODE=no
 VOLUME /data
 WORKDIR /data

@@ -54,6 +54,9 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 	return users, nil
 }
 
+// StartsOpen reports whether the configured users let a client in without a password.
+func (m *Manager) StartsOpen() bool { return m.first.open() }
+
 func (s userSet) defaultPasswords() passwords {
 	if s[DefaultName] == nil {
 		return nil

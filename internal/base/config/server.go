@@ -18,6 +18,7 @@ type Server struct {
 	AllowNoAuth bool
 
 	ProtectedMode string // "yes" or "no"
+	ImageIgnore   string // variables and paths, comma-separated
 
 	UnixSocket     string // path; "": none
 	UnixSocketMode fs.FileMode

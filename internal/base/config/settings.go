@@ -110,6 +110,12 @@ func listenSettings(c *Server) []*Setting {
 			value: enumValue{&c.ProtectedMode, []string{"yes", "no"}, nil},
 		},
 		{
+			Name: "image-ignore", Example: "REDIS_PASSWORD,/var/lib/redis",
+			Help:   "variables and paths of other container images that must not stop the start",
+			Detail: "See [coming from another image](replace-redis.md#coming-from-another-image).",
+			value:  stringValue{&c.ImageIgnore, "names"},
+		},
+		{
 			Name: "allow-no-auth", Example: "true",
 			Help:   "allow access without a password from other machines",
 			Detail: "They can then read and write everything, so use it only in a trusted network.",

@@ -2,7 +2,7 @@
 // something is wrong, it prints one clear line and exits with code 1.
 //
 //	vega-server                     run a node
-//	vega-server redis.conf --hz 15  run a node in place of Redis: see redis.go and volume.go
+//	vega-server redis.conf --hz 15  run a node in place of Redis: see redis.go, volume.go and images.go
 //	vega-server check DIR           check the files of a data directory
 //	vega-server repair DIR          list damaged files that prevent a start; --apply removes them
 //	vega-server hash-password       create a password hash for the users file

@@ -22,7 +22,7 @@ import (
 )
 
 // redisStart lets the server start in place of Redis: with its command line, and in its directory.
-// Every start goes through it, in the order split, adjust, logNotes and volume.plan.
+// Every start goes through it, in the order split, adjust, review and volume.plan.
 // See docs/decisions/0112-starting-in-place-of-redis.md.
 type redisStart struct {
 	env         *Env
@@ -123,13 +123,6 @@ func (r *redisStart) readFile(path string) ([]byte, error) {
 	return r.env.ReadFile(path)
 }
 
-// foreignVariables set a password in the containers of Bitnami and Redis Stack. Redis itself ignores them,
-// and many files define them only for a health check, so they cannot stop the start. Read only.
-var foreignVariables = []string{
-	"REDIS_PASSWORD", "REDIS_PASSWORD_FILE", "REDIS_EXTRA_FLAGS", "REDIS_ARGS",
-	"VALKEY_PASSWORD", "VALKEY_PASSWORD_FILE",
-}
-
 // launch starts a node. Redis has no admin port, so several servers with different ports can share a machine.
 // If the default admin port is taken, such a server uses any free one.
 func (r *redisStart) launch(c vegadb.Config) (Node, error) {
@@ -143,11 +136,17 @@ func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 	return node, err
 }
 
-// logNotes logs which of Redis's settings have no effect. It does so at every log level, because many
-// start files set loglevel warning.
-func (r *redisStart) logNotes(c *config.Server) {
+// review logs which of Redis's settings have no effect, and checks the conventions of other container images.
+// It logs at every log level, because many start files set loglevel warning. importing is the value of --import.
+func (r *redisStart) review(c *config.Server, importing string) error {
 	logger, level := commandline.NewLogger(r.env.Stderr, c)
 	level.Set(slog.LevelInfo)
+	r.logNotes(c, logger)
+	d := deployment{env: r.env, settings: *c, volume: r.volume, importing: importing}
+	return d.checkConventions(conventions, logger)
+}
+
+func (r *redisStart) logNotes(c *config.Server, logger *slog.Logger) {
 	unneeded := map[string]bool{}
 	for _, line := range r.result.Lines {
 		switch line.Verdict {
@@ -166,12 +165,6 @@ func (r *redisStart) logNotes(c *config.Server) {
 	if len(unneeded) > 0 {
 		logger.Info("these settings of Redis are not needed",
 			"settings", strings.Join(slices.Sorted(maps.Keys(unneeded)), " "))
-	}
-	for _, variable := range r.env.Environ {
-		name, value, _ := strings.Cut(variable, "=")
-		if value != "" && !c.HasPasswords() && slices.Contains(foreignVariables, name) {
-			logger.Warn("this variable is ignored, so it sets no password: use --requirepass", "variable", name)
-		}
 	}
 	if r.staysDurable {
 		logger.Warn(`the server stays durable despite save "" and appendonly no, `+

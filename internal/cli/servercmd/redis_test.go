@@ -181,18 +181,6 @@ func TestProtectedMode_OpensTheClientPortOnlyWithoutPasswords(t *testing.T) {
 	}
 }
 
-func TestPasswordVariablesOfOtherImages_CauseAWarningWithoutAPassword(t *testing.T) {
-	for args, want := range map[string]bool{"--loglevel|nothing": true, "--requirepass|other": false} {
-		w := inImage(args)
-		w.Environ = append([]string{"REDIS_PASSWORD=secret"}, imageDefaults...)
-		w.launch()
-		log := w.err.String()
-		if got := strings.Contains(log, "variable=REDIS_PASSWORD"); got != want || strings.Contains(log, "secret") {
-			t.Errorf("%s: got a warning: %t, want %t and no password:\n%s", args, got, want, log)
-		}
-	}
-}
-
 func TestRedisCommandLine_MovesOnlyTheDefaultAdminPortIfItIsTaken(t *testing.T) {
 	taken := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8343}
 	for args, want := range map[string]int{

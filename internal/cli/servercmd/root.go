@@ -26,7 +26,9 @@ func Run(env *Env) int {
 	redis := &redisStart{env: env}
 	p.Table.Adjust = redis.adjust
 	root := p.Root(func(cmd *cobra.Command, c config.Server) error {
-		redis.logNotes(&c)
+		if err := redis.review(&c, *importing); err != nil {
+			return err
+		}
 		if cmd.Flags().Changed("dev") {
 			if *importing != "" {
 				return errors.New(

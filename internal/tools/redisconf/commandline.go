@@ -125,6 +125,16 @@ func (l *Line) forServer() []string {
 // Given reports whether there is a file or a flag.
 func (l *CommandLine) Given() bool { return len(l.Files)+len(l.flags) > 0 }
 
+// FlagNames returns the names of the flags, such as --requirepass. It returns no word that may be secret.
+func (l *CommandLine) FlagNames() (names []string) {
+	for _, line := range l.flags {
+		if isDirective(line.Name) {
+			names = append(names, line.place())
+		}
+	}
+	return slices.Compact(names)
+}
+
 // SetsAddress reports whether there is a flag for the host or the port.
 func (l *CommandLine) SetsAddress() bool {
 	return slices.ContainsFunc(l.flags, func(f *Line) bool { return listed("bind port tls-port", f.Name) })

@@ -1,0 +1,236 @@
+package servercmd
+
+import (
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// deployment is a server that is about to start. Its methods are the checks of the table in images.go.
+type deployment struct {
+	env       *Env
+	settings  config.Server
+	volume    volume
+	importing string // the value of --import
+
+	checkedMounts []string
+}
+
+func unless(inEffect bool, remedy string) string {
+	if inEffect {
+		return ""
+	}
+	return remedy
+}
+
+func (d *deployment) checkPassword(string) string {
+	return unless(d.needsLogin(), "set the password with --requirepass or VEGA_REQUIREPASS")
+}
+
+// needsLogin reports whether the settings keep out clients that have no password.
+func (d *deployment) needsLogin() bool {
+	c := &d.settings
+	if c.RequirePass != "" {
+		return true
+	}
+	if c.UsersFile == "" && c.InlineUsers == "" {
+		return c.ExpectsPasswords() && !c.AllowNoAuth // it gets the users of its cluster
+	}
+	users, err := auth.NewManager(types.Table(), d.env.FS, c, nil)
+	return err != nil || !users.StartsOpen() // the start fails with that error
+}
+
+func (d *deployment) checkUsers(string) string {
+	return unless(d.settings.UsersFile != "", "name the file with --aclfile")
+}
+
+func (d *deployment) checkDisabledCommands(list string) string {
+	var flags []string
+	for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
+		flags = append(flags, "--rename-command", name, "")
+	}
+	inEffect, _ := d.hasEffectOf(flags...)
+	return unless(inEffect, `add --rename-command NAME "" for each command`)
+}
+
+func (d *deployment) checkTLS(string) string {
+	return unless(d.settings.TLSCert != "",
+		"add --port 0, --tls-port, --tls-cert-file, --tls-key-file and --tls-ca-cert-file")
+}
+
+func (d *deployment) checkClientCertificates(string) string {
+	return unless(d.settings.TLSCert == "" || d.settings.TLSClientCA != "", "add --tls-client-ca")
+}
+
+func (d *deployment) checkLoopback(string) string {
+	host, _, _ := net.SplitHostPort(d.settings.Addr) // the settings are valid
+	return unless(config.IsLoopback(host), "add --bind 127.0.0.1")
+}
+
+func (d *deployment) checkPort(port string) string {
+	unchanged := port == redisconf.DefaultPort
+	hasOnlyTLSPort := d.settings.TLSCert != ""
+	return unless(unchanged || hasOnlyTLSPort || strings.HasSuffix(d.settings.Addr, ":"+port), "add --port")
+}
+
+func (d *deployment) checkCluster(string) string {
+	return unless(d.settings.HasPeers(),
+		"this node would take writes on its own, so form a cluster with --join (docs/cluster.md)")
+}
+
+func (d *deployment) checkDurable(string) string {
+	return unless(!d.settings.InMemory, "add --appendonly yes, without --in-memory")
+}
+
+func (d *deployment) checkFlags(text string) string {
+	if strings.Contains(spaced(d.env.Args), spaced(strings.Fields(text))) {
+		return "" // a shell or the entry point has passed them on
+	}
+	words, valid := resp.SplitJoinedWords([]byte(text))
+	var args []string
+	for _, word := range words {
+		args = append(args, string(word))
+	}
+	inEffect, flags := d.hasEffectOf(args...)
+	return unless(valid && inEffect, "move its flags"+spaced(flags)+"to the container's command")
+}
+
+// spaced joins words, with one space on both sides of each.
+func spaced(words []string) string { return strings.TrimRight(" "+strings.Join(words, " "), " ") + " " }
+
+// checkFile checks a configuration file that another image reads without being told to.
+func (d *deployment) checkFile(path string) string {
+	// Bitnami's chart mounts such a file, and starts the server with an edited copy.
+	hasOwnFile := slices.ContainsFunc(d.volume.names.Lines, func(l *redisconf.Line) bool { return l.File != "" })
+	if _, err := d.env.ReadFile(path); hasOwnFile || errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	inEffect, _ := d.hasEffectOf("--include", path)
+	return unless(inEffect, "add --include "+path)
+}
+
+// hasEffectOf reports whether the server already does what some arguments of Redis ask for, or something safer.
+// It also returns the names of the flags among them.
+func (d *deployment) hasEffectOf(args ...string) (inEffect bool, flags []string) {
+	var line redisconf.CommandLine
+	unknown := line.Take(args, pflag.NewFlagSet("", pflag.ContinueOnError))
+	result, err := line.Apply(d.settings, redisconf.Options{ReadFile: d.env.ReadFile, Glob: filepath.Glob})
+	return len(unknown) == 0 && err == nil && d.satisfies(result), line.FlagNames()
+}
+
+// satisfies compares the server's settings with wanted ones, apart from differences that do no harm.
+func (d *deployment) satisfies(wanted *redisconf.Result) bool {
+	have := d.settings
+	want := wanted.Settings
+	if wanted.Dir != "" && !sameFile(wanted.Dir, d.volume.dir) {
+		return false
+	}
+	for rule := range strings.FieldsSeq(want.RemovedCommands) {
+		if !slices.Contains(strings.Fields(have.RemovedCommands), rule) {
+			return false
+		}
+	}
+	want.DataDir = have.DataDir
+	want.RemovedCommands = have.RemovedCommands
+	want.InMemory = have.InMemory // Apply fails if only the arguments ask for a disk
+	want.LogLevel = have.LogLevel
+	if have.Fsync == config.FsyncAlways {
+		want.Fsync = have.Fsync
+	}
+	if d.needsLogin() {
+		want.RequirePass = have.RequirePass
+		want.ProtectedMode = have.ProtectedMode
+	}
+	return want == have
+}
+
+func (d *deployment) checkDataDir(dir string) string {
+	// In a shared env file, the variable often names a directory of the host.
+	if _, err := os.Stat(dir); !filepath.IsAbs(dir) || errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	return unless(d.uses(dir, dir), "add --dir "+dir)
+}
+
+// checkVolume checks the data directory of another image. An empty volume counts too, because new writes would
+// end with the container.
+func (d *deployment) checkVolume(dir string) string {
+	mount := d.mountOf(dir)
+	isGeneral := mount == "/var" || mount == "/var/lib"
+	if mount == "/" || (isGeneral && !d.hasRedisData(dir)) {
+		return ""
+	}
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		// The other image would create the directory. One name is enough to report the volume.
+		if slices.Contains(d.checkedMounts, mount) {
+			return ""
+		}
+		dir = mount
+	}
+	d.checkedMounts = append(d.checkedMounts, mount)
+	return unless(d.uses(dir, mount), "add --dir "+dir+" to keep the data on that volume")
+}
+
+// uses reports whether the server has the data that Redis has left in dir, and writes below root.
+func (d *deployment) uses(dir, root string) bool {
+	if sameFile(d.volume.dir, dir) || (d.importing != "" && isInside(d.importing, root)) {
+		return true
+	}
+	if d.settings.InMemory {
+		return !d.hasRedisData(dir)
+	}
+	hasStarted, _, _ := datadir.Peek(d.env.FS, d.settings.DataDir) // volume.plan reports the error
+	return isInside(d.settings.DataDir, root) && (hasStarted || !d.hasRedisData(dir))
+}
+
+// hasRedisData reports whether a directory has files of Redis, or cannot be read.
+func (d *deployment) hasRedisData(dir string) bool {
+	other := volume{dir: dir, names: d.volume.names}
+	files, err := other.files()
+	return len(files) > 0 || err != nil
+}
+
+// mountOf returns the innermost mount point that contains a path.
+func (d *deployment) mountOf(path string) string {
+	const mountPoint = 4                               // the field in a line: see proc_pid_mountinfo(5)
+	table, _ := d.env.ReadFile("/proc/self/mountinfo") // only Linux has it
+	innermost := "/"
+	for line := range strings.Lines(string(table)) {
+		fields := strings.Fields(line)
+		if len(fields) > mountPoint && strings.HasPrefix(path+"/", fields[mountPoint]+"/") {
+			innermost = max(innermost, fields[mountPoint]) // of two prefixes, the longer one sorts last
+		}
+	}
+	return innermost
+}
+
+// isInside reports whether a path, which need not exist, is dir or below it.
+func isInside(path, dir string) bool {
+	path, _ = filepath.Abs(path) // after an error, the result is false
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if sameFile(path, dir) {
+			return true
+		}
+	}
+	return false
+}
+
+// sameFile also recognizes a link, and a volume that is mounted twice.
+func sameFile(a, b string) bool {
+	first, errFirst := os.Stat(a)
+	second, errSecond := os.Stat(b)
+	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
+}

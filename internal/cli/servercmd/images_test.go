@@ -1,0 +1,143 @@
+package servercmd
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
+)
+
+// withVariables is inImage with more variables, which bars separate.
+func withVariables(variables, args string) *world {
+	w := inImage(strings.TrimSuffix("--loglevel|nothing|"+args, "|"))
+	w.Environ = append(strings.Split(variables, "|"), imageDefaults...)
+	w.files["/password"] = "hunter2\n"
+	w.files["/empty"] = "\n"
+	return w
+}
+
+func TestOtherImages_VariableStopsTheStartUntilItIsInEffectOrIgnored(t *testing.T) {
+	const tls = "--tls-cert|c|--tls-key|k"
+	for _, c := range []struct{ variable, args, remedy string }{
+		{"REDIS_PASSWORD=hunter2", "", "--requirepass|hunter2"},
+		{"VALKEY_PASSWORD=hunter2", "--user|app|on|>other", "--requirepass|hunter2"},
+		{"REDIS_PASSWORD_FILE=/password", "", "--requirepass|hunter2"},
+		{"REDIS_PASSWORD_FILE=/unreadable", "", "--requirepass|hunter2"},
+		{"ALLOW_EMPTY_PASSWORD=no", "", "--requirepass|hunter2"},
+		{"REDIS_ARGS=--save 60 1 --requirepass '--hunter2 x'", "", "--requirepass|--hunter2 x"},
+		{"REDIS_ARGS=--user app on >hunter2", "--requirepass|x", "--user app on >hunter2"},
+		{"REDIS_EXTRA_FLAGS=--maxmemory 1gb", "--requirepass|x", "--maxmemory=1024mb"},
+		{"REDIS_ARGS=--appendfsync always", "--appendfsync|everysec", "--appendfsync=always"},
+		{"REDIS_ARGS=--dir testdata", "", "--dir=./testdata"},
+		{"REDIS_DISABLE_COMMANDS=FLUSHDB,FLUSHALL", `--rename-command FLUSHDB ""`, `--rename-command flushall ""`},
+		{"REDIS_ACLFILE=/users.acl", "--requirepass|x", "--aclfile|/users.acl"},
+		{"REDIS_TLS_ENABLED=Yes", "", tls},
+		{"REDIS_TLS_AUTH_CLIENTS=yes", tls, "--tls-client-ca|ca"},
+		{"REDIS_ALLOW_REMOTE_CONNECTIONS=no", "", "--bind|127.0.0.1"},
+		{"REDIS_PORT_NUMBER=7000", "", "--port|7000"},
+		{"REDIS_REPLICATION_MODE=slave", "", "--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1"},
+		{"REDIS_AOF_ENABLED=yes", `--save ""`, "--appendonly|yes"},
+		{"REDIS_OVERRIDES_FILE=more.conf", "", "--include|more.conf"},
+	} {
+		t.Run(c.variable, func(t *testing.T) {
+			name, _, _ := strings.Cut(c.variable, "=")
+			flag := c.remedy[:strings.IndexAny(c.remedy, "|= ")]
+			override := "VEGA_IMAGE_IGNORE=" + name
+
+			w := withVariables(c.variable, c.args)
+			code := w.launch()
+			log := w.err.String()
+			explains := strings.Contains(log, flag) && strings.HasSuffix(log, override+"\n")
+			if code != 1 || !explains || strings.Contains(log, "hunter2") {
+				t.Errorf("got exit code %d, want 1 with %s, %s and no password: %s", code, flag, override, log)
+			}
+			w = withVariables(c.variable, strings.TrimPrefix(c.args+"|"+c.remedy, "|"))
+			if code := w.launch(); code != 0 || strings.Contains(w.err.String(), name) {
+				t.Errorf("with the remedy: got exit code %d, want 0 and no warning: %s", code, w.err.String())
+			}
+			w = withVariables(c.variable+"|"+override, c.args)
+			if code := w.launch(); code != 0 || !strings.Contains(w.err.String(), name) {
+				t.Errorf("with the override: got exit code %d, want 0 and a warning: %s", code, w.err.String())
+			}
+		})
+	}
+}
+
+func TestOtherImages_HarmlessVariablesDoNotStopTheStart(t *testing.T) {
+	for variables, args := range map[string]string{
+		"REDIS_PASSWORD=|REDIS_ARGS= |REDIS_DISABLE_COMMANDS=|REDIS_PASSWORD_FILE=/empty":            "",
+		"REDIS_PORT=tcp://10.0.0.1:6379|REDIS_MASTER_SERVICE_HOST=10.0.0.1|REDIS_TLS_PORT=tcp://a:1": "",
+		"REDIS_REPLICATION_MODE=master|REDIS_TLS_ENABLED=no|ALLOW_EMPTY_PASSWORD=yes":                "",
+		"REDIS_AOF_ENABLED=yes|REDIS_TLS_AUTH_CLIENTS=yes|REDIS_DATA_DIR=/only/on/the/host":          "",
+		"REDIS_ARGS=--appendonly yes --appendfsync everysec --loglevel warning --port 6379":          "",
+
+		`REDIS_ARGS=--save ""`:             "",
+		"VALKEY_EXTRA_FLAGS=--history  2h": "--history|2h",
+		"REDIS_PASSWORD=hunter2":           "--user|default|on|>hunter2",
+	} {
+		w := withVariables(variables, args)
+		if code := w.launch(); code != 0 {
+			t.Errorf("%s: got exit code %d, want 0: %s", variables, code, w.err.String())
+		}
+	}
+}
+
+func TestOtherImages_OneErrorNamesEverythingThatIsNotIgnored(t *testing.T) {
+	w := withVariables("REDIS_PASSWORD=a|REDIS_ARGS=--requirepass 'b|VEGA_IMAGE_IGNORE=REDIS_NODES", "")
+	w.files["/redis-stack.conf"] = "requirepass c\n"
+	w.files["/proc/self/mountinfo"] = "2 1 8:1 /volume /bitnami rw - ext4 /dev/sda1 rw\n"
+	w.launch()
+	wantOneLine(t, w, "=REDIS_NODES,REDIS_PASSWORD,REDIS_ARGS,/redis-stack.conf,/bitnami/redis/data\n")
+}
+
+func TestOtherImages_CauseOnlyAWarningOutsideTheImage(t *testing.T) {
+	w := withVariables("", "")
+	w.Environ = []string{"REDIS_PASSWORD=hunter2"}
+	code := w.launch()
+	if log := w.err.String(); code != 0 || !strings.Contains(log, "REDIS_PASSWORD") || strings.Contains(log, "hunter2") {
+		t.Errorf("got exit code %d, want 0 and a warning without the password: %s", code, log)
+	}
+}
+
+func TestOtherImages_VolumeMustBeInUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		mount, dataDir, importing string // the other image uses /other/data
+		hasDump, inMemory, starts bool
+	}{
+		"no volume":             {mount: "/oth", dataDir: "/data", hasDump: true, starts: true},
+		"empty":                 {mount: "/other/data", dataDir: "/data"},
+		"mounted above":         {mount: "/other", dataDir: "/data"},
+		"in use":                {mount: "/other", dataDir: "/other/data", hasDump: true, starts: true},
+		"a new subdirectory":    {mount: "/other", dataDir: "/other/new", starts: true},
+		"beside the old data":   {mount: "/other", dataDir: "/other/new", hasDump: true},
+		"a cache":               {mount: "/other", dataDir: "/data", inMemory: true, starts: true},
+		"a cache with old data": {mount: "/other", dataDir: "/data", inMemory: true, hasDump: true},
+		"imported":              {mount: "/other", dataDir: "/data", importing: "/other/data/dump.rdb", starts: true},
+	} {
+		root := t.TempDir()
+		dir := root + "/other/data"
+		err := os.MkdirAll(dir, 0o700)
+		if err == nil && c.hasDump {
+			err = os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte("REDIS"), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := withVariables("", "")
+		w.files["/proc/self/mountinfo"] = "1 0 0:1 / / rw\n2 1 8:1 /volume " + root + c.mount + " rw\n"
+		d := deployment{
+			env:       &w.Env,
+			settings:  config.Server{DataDir: root + c.dataDir, InMemory: c.inMemory},
+			volume:    volume{dir: root + c.dataDir, names: &redisconf.Result{}},
+			importing: root + c.importing,
+		}
+		err = d.checkConventions([]convention{{dir, (*deployment).checkVolume}}, slog.New(slog.DiscardHandler))
+		if (err == nil) != c.starts {
+			t.Errorf("%s: got the error %v, want a start: %t", name, err, c.starts)
+		}
+	}
+}
