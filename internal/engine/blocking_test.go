@@ -182,7 +182,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 
 	wait()
 	push()
-	other.Try("LPOP a")
+	h.Connect().Try("LPOP a") // the writer itself would wait for the blocked client
 	c.Ready()
 	p.Commit(2) // the other client was faster
 	if got := c.Ready(); got != "" {

@@ -120,7 +120,7 @@ func (w *lastCopyWriter) write(ctx context.Context, r *recovery, numbers []int, 
 	// The tables have all sideloaded values, so the new directory needs no separate files for them.
 	files := snapshots.NewStore(snapshots.StoreOptions{
 		FS: w.opts.FS, Dir: w.dir, Partitions: r.set, Meta: r.meta, Sideloaded: sideload.New(),
-		Keep: 1, Clock: w.opts.Clock,
+		Memory: r.set.Memory, Keep: 1, Clock: w.opts.Clock,
 	})
 	files.Begin(w.log, nil, 0)
 	self := raftgroup.Alone(w.dir.Node)
