@@ -28,6 +28,7 @@ VALKEY      ?= $(CURDIR)/dist/valkey
 CONTAINERS  ?= $(CURDIR)/dist/containers
 COMPOSE     ?= $(CURDIR)/dist/compose
 PROGRAMS    ?= $(CURDIR)/dist/programs
+KUBE_TOOLS  ?= $(CURDIR)/dist/kube-tools
 ACTIONLINT  ?= $(CURDIR)/dist/actionlint
 
 # go test succeeds if it finds no test. These commands fail then.
@@ -92,6 +93,17 @@ $(ACTIONLINT)/bin/actionlint:
 lint-workflows: $(ACTIONLINT)/bin/actionlint ## actionlint on the GitHub workflows (micromamba)
 	PATH="$(ACTIONLINT)/bin:$$PATH" actionlint
 
+$(KUBE_TOOLS)/bin/helm:
+	micromamba create -y -q -p $(KUBE_TOOLS) -c conda-forge kubernetes-helm=4.2.0 kubernetes-client=1.34
+
+.PHONY: manifests
+manifests: $(KUBE_TOOLS)/bin/helm ## generate packaging/kubernetes from the Helm chart (micromamba)
+	PATH="$(KUBE_TOOLS)/bin:$$PATH" scripts/manifests.sh packaging/kubernetes
+
+.PHONY: lint-chart
+lint-chart: $(KUBE_TOOLS)/bin/helm ## render the Helm chart with good and bad values, and check that packaging/kubernetes is current (micromamba)
+	PATH="$(KUBE_TOOLS)/bin:$$PATH" test/kubernetes/lint.sh
+
 .PHONY: vulncheck
 vulncheck: ## known vulnerabilities in Go and the dependencies (downloads Go's vulnerability database)
 	$(GO) run $(GOVULNCHECK) ./...
@@ -150,7 +162,7 @@ test-browser: ## the console and the laboratory in Chromium, every experiment to
 	$(GO) -C test/browser test -count=1 -timeout 30m ./...
 
 .PHONY: test-packaging
-test-packaging: ## the release, the alerts in a real Prometheus, every command of docs/operations.md, and the pods for Kubernetes (Debian, root, iproute2, micromamba)
+test-packaging: lint-chart ## the release, the alerts in a real Prometheus, every command of docs/operations.md, and the pods for Kubernetes (Debian, root, iproute2, micromamba)
 	$(GO) vet -tags release ./test/release
 	$(TEST) -count=1 -timeout 30m -tags release ./test/release
 	@command -v prometheus >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq prometheus; }
@@ -160,6 +172,10 @@ test-packaging: ## the release, the alerts in a real Prometheus, every command o
 	$(TEST) -count=1 -timeout 30m -tags operations ./test/operations
 	$(GO) -C test/kubernetes vet ./...
 	$(GO) -C test/kubernetes test -count=1 -timeout 30m ./...
+
+.PHONY: test-kubernetes
+test-kubernetes: $(KUBE_TOOLS)/bin/helm ## the Helm chart under a checked load, in a new namespace of a cluster with three machines (CONTEXT=kind-kind IMAGE=vegadb:test; micromamba)
+	PATH="$(KUBE_TOOLS)/bin:$$PATH" test/kubernetes/run.sh
 
 # Real servers to compare with. The recorded scripts are those of Redis 7.2.
 $(REDIS)/bin/redis-server:
@@ -272,5 +288,5 @@ pgo: ## record a new CPU profile, with which releases of vega-server are optimiz
 	$(GO) -C "$$dir" tool pprof -proto -output $(abspath $(PGO)) vega-server "$$dir"/*.pprof # a relative name keeps the folder out of the profile
 
 .PHONY: release
-release: ## all files of a release in dist/release: archives, deb, rpm, SBOM, checksums (ARGS="--snapshot" for any commit; micromamba installs GoReleaser)
+release: ## all files of a release in dist/release: archives, deb, rpm, Helm chart, SBOM, checksums (ARGS="--snapshot" for any commit; micromamba installs GoReleaser)
 	./scripts/release.sh $(ARGS)

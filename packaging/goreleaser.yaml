@@ -41,6 +41,16 @@ archives:
       - {src: "packaging/*.{toml,acl}", info: *document}
       - {src: &monitoring "packaging/monitoring/{prometheus.yml,vegadb-rules.yml,grafana-dashboard.json}", info: *document}
       - {src: '{{ if eq .Os "linux" }}packaging/*.{service,timer,conf}{{ end }}', info: *document}
+  # The Helm chart, in the format of `helm package`.
+  - id: chart
+    meta: true
+    name_template: "vegadb-{{ .Env.RELEASE }}"
+    formats: [tgz]
+    wrap_in_directory: vegadb
+    files:
+      - {src: dist/chart/Chart.yaml, strip_parent: true, info: *document}
+      - {src: packaging/helm/vegadb/values.*, strip_parent: true, info: *document}
+      - {src: packaging/helm/vegadb/templates/*, dst: templates, strip_parent: true, info: *document}
 
 nfpms:
   - formats: [deb, rpm]

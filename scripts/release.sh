@@ -35,6 +35,9 @@ if [ -z "${GORELEASER:-}" ]; then
 	GORELEASER=$PWD/dist/goreleaser/bin/goreleaser
 	[ -x "$GORELEASER" ] || micromamba create -y -q -p "$PWD/dist/goreleaser" -c conda-forge goreleaser=2.11.2
 fi
+mkdir -p dist/chart
+sed -e '/^#/d' -e "s/^version: .*/version: $RELEASE/" -e "s/^appVersion: .*/appVersion: $RELEASE/" \
+	packaging/helm/vegadb/Chart.yaml >dist/chart/Chart.yaml
 # An archive has the programs in the order in which their builds end, so build one at a time.
 sed "${TARGETS:+s/targets: .*/targets: [$TARGETS]/}" packaging/goreleaser.yaml |
 	"$GORELEASER" release --config - --clean --parallelism 1 --skip publish "$@"

@@ -20,7 +20,7 @@ jobs:
         with:
           go-version: "1.26"
       - uses: mamba-org/setup-micromamba@v2
-      - run: make lint lint-workflows
+      - run: make lint lint-workflows lint-chart
 
   govulncheck:
     runs-on: ubuntu-latest

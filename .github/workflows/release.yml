@@ -37,7 +37,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "VegaDB ${GITHUB_REF_NAME#v}" \
-            --notes-file notes.md SHA256SUMS ./*.tar.gz ./*.zip ./*.deb ./*.rpm ./*.cdx.json
+            --notes-file notes.md SHA256SUMS ./*.tar.gz ./*.tgz ./*.zip ./*.deb ./*.rpm ./*.cdx.json
 
   image:
     needs: binaries

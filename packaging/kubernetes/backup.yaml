@@ -1,8 +1,24 @@
-# A backup every night. The newest 14 are kept; an old one is removed only after the new one is complete. kube-state-metrics has its
-# age: kube_cronjob_status_last_successful_time.
+# Generated from the Helm chart by `make manifests`. Do not edit: see docs/kubernetes.md#without-helm.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: vega-backups
+  labels:
+    app: vega
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 100Gi}}
+---
+# An old backup is removed only after the new one is complete.
+# To alert on its age, use kube_cronjob_status_last_successful_time of kube-state-metrics.
 apiVersion: batch/v1
 kind: CronJob
-metadata: {name: vega-backup}
+metadata:
+  name: vega-backup
+  labels:
+    app: vega
 spec:
   schedule: "0 4 * * *"
   concurrencyPolicy: Forbid
@@ -14,27 +30,123 @@ spec:
           restartPolicy: Never
           enableServiceLinks: false
           automountServiceAccountToken: false
-          securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
-          containers:
-            - name: vega-client
-              image: vegadb
-              command: [/usr/local/bin/vega-client]
-              args: [backup, /backups, --keep=14]
-              env:
-                - {name: VEGA_ADDR, value: "vega:8342"}
-                - {name: VEGA_USER, value: ops}
-                - {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}
-                - {name: VEGA_TLS_CA, value: /secrets/ca.crt}
-              resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 256Mi}}
-              securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-              volumeMounts:
-                - {name: backups, mountPath: /backups}
-                - {name: secrets, mountPath: /secrets, readOnly: true}
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
           volumes:
             - {name: backups, persistentVolumeClaim: {claimName: vega-backups}}
-            - {name: secrets, secret: {secretName: vega, defaultMode: 0440}}
+            - {name: scratch, emptyDir: {}}
+            - name: secrets
+              projected:
+                defaultMode: 0440
+                sources:
+                  - secret:
+                      name: "vega"
+                      items:
+                        - {key: "ops.password", path: "ops.password"}
+                        - {key: "ca.crt", path: "ca.crt"}
+          containers:
+            - name: vega-client
+              image: "vegadb:latest"
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities:
+                  drop:
+                  - ALL
+                readOnlyRootFilesystem: true
+              resources:
+                limits:
+                  memory: 256Mi
+                requests:
+                  cpu: 100m
+              volumeMounts:
+                - {name: scratch, mountPath: /tmp}
+                - {name: backups, mountPath: /backups}
+                - {name: secrets, mountPath: /secrets, readOnly: true}
+              env:
+                - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+                - {name: VEGA_USER, value: "ops"}
+                - {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}
+                - {name: VEGA_TLS_CA, value: /secrets/ca.crt}
+                - {name: VEGA_TLS_SERVER_NAME, value: vega.$(NAMESPACE).svc}
+                - {name: VEGA_ADDR, value: "vega:8342"}
+              command: [vega-client]
+              args: [backup, "/backups", --keep=14]
 ---
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: vega-backups}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Gi}}}
+# Only a template for `kubectl create job --from`. It is suspended, its date never comes, and it names no backup.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: vega-restore
+  labels:
+    app: vega
+spec:
+  schedule: "0 0 31 2 *"
+  suspend: true
+  jobTemplate:
+    spec:
+      backoffLimit: 0 # a later attempt could overwrite newer writes
+      template:
+        spec:
+          restartPolicy: Never
+          enableServiceLinks: false
+          automountServiceAccountToken: false
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
+          volumes:
+            - {name: backups, persistentVolumeClaim: {claimName: vega-backups}}
+            - {name: scratch, emptyDir: {}}
+            - name: secrets
+              projected:
+                defaultMode: 0440
+                sources:
+                  - secret:
+                      name: "vega"
+                      items:
+                        - {key: "ops.password", path: "ops.password"}
+                        - {key: "ca.crt", path: "ca.crt"}
+          containers:
+            - name: vega-client
+              image: "vegadb:latest"
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities:
+                  drop:
+                  - ALL
+                readOnlyRootFilesystem: true
+              resources:
+                limits:
+                  memory: 256Mi
+                requests:
+                  cpu: 100m
+              volumeMounts:
+                - {name: scratch, mountPath: /tmp}
+                - {name: backups, mountPath: /backups}
+                - {name: secrets, mountPath: /secrets, readOnly: true}
+              env:
+                - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+                - {name: VEGA_USER, value: "ops"}
+                - {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}
+                - {name: VEGA_TLS_CA, value: /secrets/ca.crt}
+                - {name: VEGA_TLS_SERVER_NAME, value: vega.$(NAMESPACE).svc}
+                - {name: VEGA_ADDR, value: "vega:8342"}
+              command: [bash, -c]
+              args:
+                - |
+                  if [[ -z $BACKUP ]]; then
+                    echo "Nothing was restored. Set the variable BACKUP to the name of a backup in /backups."
+                    ls /backups
+                    exit 1
+                  fi
+                  exec vega-client restore "/backups/$BACKUP" $FLAGS

@@ -1,51 +1,94 @@
-# Applications: vega.vegadb.svc:8342. Clients for Redis Cluster: port 8345.
+# Generated from the Helm chart by `make manifests`. Do not edit: see docs/kubernetes.md#without-helm.
+# For applications. Every ready pod serves all keys.
 apiVersion: v1
 kind: Service
-metadata: {name: vega}
+metadata:
+  name: vega
+  labels:
+    app: vega
 spec:
-  selector: {app: vega}
+  selector:
+    app: vega
   ports:
     - {name: clients, port: 8342}
     - {name: redis-cluster, port: 8345}
 ---
-# A name for each pod: vega-0.vega-nodes.vegadb.svc. A node needs the names of the others before it is ready.
+# A DNS name for each pod. A node needs the names of the others before it is ready.
 apiVersion: v1
 kind: Service
-metadata: {name: vega-nodes}
+metadata:
+  name: vega-nodes
+  labels:
+    app: vega
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app: vega}
-  ports: [{name: clients, port: 8342}, {name: admin, port: 8343}, {name: peers, port: 8344}, {name: redis-cluster, port: 8345}]
+  selector:
+    app: vega
+  ports:
+    - {name: clients, port: 8342}
+    - {name: redis-cluster, port: 8345}
+    - {name: admin, port: 8343}
+    - {name: peers, port: 8344}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: vega}
+metadata:
+  name: vega
+  labels:
+    app: vega
 spec:
   maxUnavailable: 1
-  selector: {matchLabels: {app: vega}}
+  selector:
+    matchLabels:
+      app: vega
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: vega}
+metadata:
+  name: vega
+  labels:
+    app: vega
 spec:
   serviceName: vega-nodes
   replicas: 3
-  podManagementPolicy: Parallel   # the first node creates the cluster when all have answered
-  minReadySeconds: 30             # an update goes on when the new pod has received what it missed
-  selector: {matchLabels: {app: vega}}
+  podManagementPolicy: Parallel # no node is ready without a majority
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app: vega
   template:
-    metadata: {labels: {app: vega}}
+    metadata:
+      labels:
+        app: vega
     spec:
-      terminationGracePeriodSeconds: 30   # SIGTERM: the node hands its leaderships over and writes everything to disk
       enableServiceLinks: false
       automountServiceAccountToken: false
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 30 # the node transfers its leaderships and flushes its log
       topologySpreadConstraints:
-        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: vega}}}
+        - maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels:
+              app: vega
       containers:
         - name: vega-server
-          image: vegadb
+          image: "vegadb:latest"
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           command: [vega-server]
           args:
             - --data-dir=/data
@@ -66,25 +109,43 @@ spec:
             - --log-format=json
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: VEGA_ZONE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            # For kubectl exec vega-0 -- vega-client cluster status
-            - {name: VEGA_ADDR, value: "127.0.0.1:8342"}
-            - {name: VEGA_USER, value: ops}
+            - {name: VEGA_USER, value: "ops"}
             - {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}
             - {name: VEGA_TLS_CA, value: /secrets/ca.crt}
-          ports: [{name: clients, containerPort: 8342}, {name: admin, containerPort: 8343}, {name: peers, containerPort: 8344}, {name: redis-cluster, containerPort: 8345}]
-          livenessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-          readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
-          # The server fits its own limits into this one, because memory-limit is not set.
-          resources: {requests: {cpu: "1", memory: 4Gi}, limits: {memory: 4Gi}}
-          securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            - {name: VEGA_TLS_SERVER_NAME, value: vega.$(NAMESPACE).svc}
+            - {name: VEGA_ADDR, value: "127.0.0.1:8342"} # for vega-client in `kubectl exec`
+          ports:
+            - {name: clients, containerPort: 8342}
+            - {name: admin, containerPort: 8343}
+            - {name: peers, containerPort: 8344}
+            - {name: redis-cluster, containerPort: 8345}
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin, scheme: HTTP}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin, scheme: HTTP}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # New connections keep arriving until every machine has taken the pod out of the Service.
+          lifecycle: {preStop: {exec: {command: [sleep, "3"]}}}
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 4Gi
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /secrets, readOnly: true}
       volumes:
-        - {name: secrets, secret: {secretName: vega, defaultMode: 0440}}
+        - name: secrets
+          secret: {secretName: vega, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata: {name: data}
-      # For 2.4 GiB of data: twice that for snapshots, twice for the log, three times for undo, and 15 GiB
-      # for a minute of writes. Let it grow with the memory limit.
-      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 40Gi}}}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 40Gi}}

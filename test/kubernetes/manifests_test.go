@@ -22,6 +22,7 @@ const (
 type manifests struct {
 	set      apps.StatefulSet
 	backup   batch.CronJob
+	restore  batch.CronJob
 	services []core.Service
 	budget   policy.PodDisruptionBudget
 	claim    core.PersistentVolumeClaim
@@ -54,7 +55,10 @@ func readManifests(t *testing.T) *manifests {
 }
 
 func (m *manifests) add(t *testing.T, file string, document []byte) {
-	var head struct{ Kind, APIVersion string }
+	var head struct {
+		Kind, APIVersion string
+		Metadata         struct{ Name string }
+	}
 	if err := yaml.Unmarshal(document, &head); err != nil {
 		t.Fatal(err)
 	}
@@ -71,6 +75,9 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 		into = &m.set
 	case "batch/v1 CronJob":
 		into = &m.backup
+		if head.Metadata.Name == "vega-restore" {
+			into = &m.restore
+		}
 	default:
 		t.Fatalf("%s: unexpected %+v", file, head)
 	}
@@ -112,6 +119,9 @@ func TestManifests_FitTogether(t *testing.T) {
 		if list, ok := strings.CutPrefix(arg, "--join="); ok && len(strings.Split(list, ",")) != int(*m.set.Spec.Replicas) {
 			t.Errorf("there are %d replicas, but: %s", *m.set.Spec.Replicas, arg)
 		}
+	}
+	if suspend := m.restore.Spec.Suspend; suspend == nil || !*suspend {
+		t.Error("the restore is not suspended")
 	}
 	backup := m.backup.Spec.JobTemplate.Spec.Template.Spec
 	if backup.Volumes[0].PersistentVolumeClaim.ClaimName != m.claim.Name {

@@ -27,7 +27,7 @@ import (
 // standIns play programs that need real machines, or that would not end. TestMain runs one of them if the test binary has its
 // name. They find themselves by the variables OPS_….
 var standIns = map[string]func(args []string) error{
-	"ssh": ssh, "scp": scp, "systemctl": systemctl, "vega-server": foreground, "redis-cli": redisCLI, "kubectl": kubectl,
+	"ssh": ssh, "scp": scp, "systemctl": systemctl, "vega-server": foreground, "redis-cli": redisCLI,
 	"make": makeTarget,
 	"sudo": func(args []string) error { return run(exec.Command(args[0], args[1:]...)) },
 }
@@ -156,27 +156,6 @@ func redisCLI(args []string) error {
 		fmt.Print("(integer) ")
 	}
 	fmt.Println(reply)
-	return nil
-}
-
-// kubectl checks that files exist which the command sends to Kubernetes, and runs the command of an exec on this machine. What
-// Kubernetes does with the files is the subject of test/kubernetes.
-func kubectl(args []string) error {
-	for i, arg := range args {
-		file, ok := strings.CutPrefix(arg, "--from-file=")
-		if i > 0 && args[i-1] == "-k" {
-			file = filepath.Join(arg, "kustomization.yaml")
-			ok = true
-		}
-		if ok {
-			if _, err := os.Stat(file); err != nil {
-				return err
-			}
-		}
-		if arg == "--" {
-			return run(exec.Command(args[i+1], args[i+2:]...))
-		}
-	}
 	return nil
 }
 

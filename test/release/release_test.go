@@ -42,6 +42,12 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		}
 	}
 
+	chart := command(t, "tar", "--extract", "--to-stdout", "--file", single(t, "*.tgz"),
+		"vegadb/Chart.yaml", "vegadb/values.yaml", "vegadb/templates/statefulset.yaml")
+	if !strings.Contains(chart, "appVersion: "+version.Release) {
+		t.Errorf("the Helm chart does not name the version %s", version.Release)
+	}
+
 	root := t.TempDir()
 	for _, folder := range []string{"updates", "info", "triggers"} {
 		if err := os.MkdirAll(filepath.Join(root, "var/lib/dpkg", folder), 0o755); err != nil {

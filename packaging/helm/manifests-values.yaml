@@ -1,0 +1,12 @@
+# `make manifests` renders packaging/kubernetes with these values. They keep the names, selector, ports, user,
+# Secret, sizes and scheduling of release 0.2.0, so that its clusters upgrade in place.
+image: {repository: vegadb, pullPolicy: null}
+selectorLabels: {app: vega}
+service: {port: 8342, type: null}
+auth: {existingSecret: vega, usersKey: users.acl, user: ops, passwordKey: ops.password}
+tls: {enabled: true, existingSecret: vega}
+podSecurityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
+topologySpread: {minDomains: null, nodeTaintsPolicy: null}
+resources: {requests: {cpu: "1", memory: 4Gi}, limits: {memory: 4Gi}}
+dataStorage: {requestedSize: 40Gi}
+backup: {storage: {requestedSize: 100Gi}}

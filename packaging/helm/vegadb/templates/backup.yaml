@@ -1,0 +1,91 @@
+{{- /* The pod of a backup or a restore. It ends inside the container, so that the caller can add the command. */ -}}
+{{- define "vegadb.backupPod" -}}
+{{- $backup := .Values.backup -}}
+restartPolicy: Never
+{{ include "vegadb.pod" . }}
+volumes:
+  {{- if not $backup.s3Url }}
+  - {name: backups, persistentVolumeClaim: {claimName: {{ include "vegadb.name" . }}-backups}}
+  {{- end }}
+  - {name: scratch, emptyDir: {}}
+  {{- include "vegadb.secretsVolume" (list . "client") | nindent 2 }}
+containers:
+  - name: vega-client
+    {{- include "vegadb.container" . | nindent 4 }}
+    resources: {{- toYaml $backup.resources | nindent 6 }}
+    volumeMounts:
+      - {name: scratch, mountPath: /tmp}
+      {{- if not $backup.s3Url }}
+      - {name: backups, mountPath: /backups}
+      {{- end }}
+      - {name: secrets, mountPath: /secrets, readOnly: true}
+    {{- with $backup.existingSecret }}
+    envFrom: [{secretRef: {name: {{ quote . }}}}]
+    {{- end }}
+    env: {{- include "vegadb.clientEnv" . | nindent 6 }}
+      - {name: VEGA_ADDR, value: "{{ include "vegadb.name" . }}:{{ .Values.service.port }}"}
+{{- end -}}
+
+{{- if .Values.backup.enabled -}}
+{{- $name := include "vegadb.name" . -}}
+{{- $place := .Values.backup.s3Url | default "/backups" | trimSuffix "/" -}}
+# An old backup is removed only after the new one is complete.
+# To alert on its age, use kube_cronjob_status_last_successful_time of kube-state-metrics.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}-backup
+  {{- include "vegadb.metadata" . | nindent 2 }}
+spec:
+  schedule: {{ quote .Values.backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      template:
+        spec: {{- include "vegadb.backupPod" . | nindent 10 }}
+              command: [vega-client]
+              args: [backup, {{ quote $place }}, --keep={{ .Values.backup.keep }}]
+---
+# Only a template for `kubectl create job --from`. It is suspended, its date never comes, and it names no backup.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}-restore
+  {{- include "vegadb.metadata" . | nindent 2 }}
+spec:
+  schedule: "0 0 31 2 *"
+  suspend: true
+  jobTemplate:
+    spec:
+      backoffLimit: 0 # a later attempt could overwrite newer writes
+      template:
+        spec: {{- include "vegadb.backupPod" . | nindent 10 }}
+              command: [bash, -c]
+              args:
+                - |
+                  if [[ -z $BACKUP ]]; then
+                    echo "Nothing was restored. Set the variable BACKUP to the name of a backup in {{ $place }}."
+                    {{- if not .Values.backup.s3Url }}
+                    ls /backups
+                    {{- end }}
+                    exit 1
+                  fi
+                  exec vega-client restore "{{ $place }}/$BACKUP" $FLAGS
+{{- $claim := print $name "-backups" }}
+{{- if not (or .Values.backup.s3Url (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim)) }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: {{ $claim }}
+  {{- include "vegadb.metadata" . | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+    {{- if include "vegadb.connected" . }}
+    # Most storage classes bind the claim only at the first backup. As a hook, it does not hold up `helm --wait`.
+    helm.sh/hook: pre-install,pre-upgrade
+    {{- end }}
+spec: {{- include "vegadb.claimSpec" .Values.backup.storage | nindent 2 }}
+{{- end }}
+{{- end }}

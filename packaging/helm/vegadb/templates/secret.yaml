@@ -1,0 +1,38 @@
+{{- $auth := .Values.auth -}}
+{{- $name := include "vegadb.secretName" . -}}
+{{- if and $auth.usersKey (not $auth.existingSecret) -}}
+  {{- fail "auth.usersKey needs auth.existingSecret" -}}
+{{- end -}}
+{{- if and (ne $auth.user "default") (not $auth.usersKey) -}}
+  {{- fail "auth.user needs auth.usersKey: without an ACL file, the only user is default" -}}
+{{- end -}}
+
+{{- /* A missing key would only show as a pod that never starts. A whole Secret may still be created later. */ -}}
+{{- range $secret, $keys := include "vegadb.secretKeys" (list . "server") | fromYaml -}}
+  {{- $data := (lookup "v1" "Secret" $.Release.Namespace $secret).data -}}
+  {{- range $keys -}}
+    {{- if and $data (not (get $data .)) -}}
+      {{- fail (printf "add the key %s to the Secret %s: `helm show values` describes it under auth or tls" . $secret) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{- if not (or $auth.existingSecret (lookup "v1" "Secret" .Release.Namespace $name)) -}}
+{{- if not (include "vegadb.connected" .) -}}
+  {{- fail "set auth.existingSecret, or use --dry-run=server: without access to the cluster, each rendering would generate another password" -}}
+{{- end -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (include "vegadb.name" .) -}}
+  {{- fail (printf "the Secret %s is missing, and an upgrade never changes the password: restore it, or set auth.existingSecret" $name) -}}
+{{- end -}}
+# A hook is not part of the release, so no upgrade, rollback or uninstall touches this Secret.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}
+  {{- include "vegadb.metadata" . | nindent 2 }}
+  annotations: {helm.sh/hook: "pre-install,pre-upgrade"}
+data:
+  username: {{ b64enc "default" }}
+  {{ $auth.passwordKey }}: {{ randAlphaNum 32 | b64enc }}
+  cluster-secret: {{ randBytes 32 | sha256sum | b64enc }}
+{{- end }}

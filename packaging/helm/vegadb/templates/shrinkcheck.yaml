@@ -1,0 +1,68 @@
+{{- /*
+These jobs stop Helm from deleting pods that are still members of the cluster.
+
+An upgrade gets the job only if it lowers the count, so other upgrades need no working cluster.
+A rollback runs the hooks that were rendered with its target, when the later count was unknown.
+So it always gets the job, and continues if no node answers.
+*/ -}}
+{{- $name := include "vegadb.name" . -}}
+{{- $count := int .Values.replicaCount -}}
+{{- $actions := list -}}
+{{- if include "vegadb.connected" . -}}
+  {{- $actions = list "rollback" -}}
+{{- end -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+  {{- $current := max .spec.replicas (dig "metadata" "annotations" "vegadb/replica-count" 0 .) -}}
+  {{- if lt $count $current -}}
+    {{- $actions = append $actions "upgrade" -}}
+  {{- end -}}
+{{- end -}}
+{{- range $action := $actions }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-shrink-check
+  {{- include "vegadb.metadata" $ | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-{{ $action }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  ttlSecondsAfterFinished: 3600
+  template:
+    spec:
+      restartPolicy: Never
+      {{- include "vegadb.pod" $ | nindent 6 }}
+      volumes: {{- include "vegadb.secretsVolume" (list $ "client") | nindent 8 }}
+      containers:
+        - name: vega-client
+          {{- include "vegadb.container" $ | nindent 10 }}
+          resources: {{- toYaml $.Values.backup.resources | nindent 12 }}
+          volumeMounts: [{name: secrets, mountPath: /secrets, readOnly: true}]
+          env: {{- include "vegadb.clientEnv" $ | nindent 12 }}
+            - {name: VEGA_ADDR, value: {{ include "vegadb.seeds" (list $ $.Values.service.port) | quote }}}
+          command: [bash, -c]
+          args:
+            - |
+              refuse() {
+                echo "Refusing to shrink to {{ $count }}: $1. To override this check and risk data loss, add --no-hooks."
+                exit 1
+              }
+              address='"peer_addr":"({{ $name }}-([0-9]+))\.'
+              nodes=$(vega-client --json --timeout 20s cluster nodes)
+              if [[ ! $nodes =~ $address ]]; then
+                echo "$nodes"
+                {{- if eq $action "upgrade" }}
+                refuse "the cluster did not list its members"
+                {{- end }}
+              fi
+              while read -r node; do
+                if [[ $node != *'"state":"removed"'* && $node =~ $address ]] && ((BASH_REMATCH[2] >= {{ $count }})); then
+                  echo "kubectl -n $NAMESPACE exec {{ $name }}-0 -- vega-client cluster remove ${BASH_REMATCH[1]} --wait"
+                  found=yes
+                fi
+              done <<<"$nodes"
+              [[ -z $found ]] || refuse "first remove the extra members with the commands above"
+{{- end }}

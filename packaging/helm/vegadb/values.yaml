@@ -1,0 +1,132 @@
+# docs/kubernetes.md is the guide to this chart.
+
+image:
+  registry: ""
+  # Required. No image is published, so build one and push it to your registry.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+# Names of Secrets.
+imagePullSecrets: []
+
+# The name of the Service and the StatefulSet. The default is RELEASE-vegadb, or RELEASE if that contains "vega".
+fullnameOverride: ""
+# Replaces the labels that select the server pods. It cannot change later.
+selectorLabels: {}
+
+# The number of nodes: 1, or at least 3. Helm refuses a lower number until you have removed the extra nodes
+# from the cluster. The flag --no-hooks overrides that check.
+replicaCount: 3
+
+service:
+  type: ClusterIP
+  # Clients of Redis Cluster use this port plus 3.
+  port: 6379
+  annotations: {}
+
+auth:
+  # A Secret with a password and, unless the nodes use TLS among themselves, the key cluster-secret
+  # (openssl rand -hex 32). If this is empty, `helm install` generates one.
+  existingSecret: ""
+  passwordKey: password
+  # For several users: the key of an ACL file in existingSecret, and the administrator who has that password.
+  usersKey: ""
+  user: default
+
+tls:
+  enabled: false
+  # The certificate must be valid for NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
+  existingSecret: ""
+  serverPublicKey: server.crt
+  serverKey: server.key
+  caPublicKey: ca.crt
+  # Also use TLS between the nodes, with the keys peer.crt, peer.key and peers-ca.crt.
+  peers: true
+
+# A port at which Sentinel clients find a node without a password. It serves no data.
+sentinel:
+  enabled: false
+  port: 26379
+  masterSet: mymaster
+
+# The data gets about 70 % of a memory limit of 1Gi or more, so 700 MiB here.
+resources:
+  requests: {cpu: 250m}
+  limits: {memory: 1Gi}
+
+# Each node's volume for the log, snapshots and undo. Allow ten times the memory limit.
+# Kubernetes refuses later changes of these values: resize the claims themselves instead.
+dataStorage:
+  requestedSize: 10Gi
+  className: ""
+
+backup:
+  enabled: true
+  schedule: "0 4 * * *"
+  keep: 14
+  # s3://BUCKET/PREFIX. If this is empty, backups go to the claim NAME-backups, which is created if it is missing.
+  s3Url: ""
+  # A Secret with variables such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL.
+  existingSecret: ""
+  storage:
+    requestedSize: 20Gi
+    className: ""
+  # For all of the chart's jobs.
+  resources:
+    requests: {cpu: 100m}
+    limits: {memory: 256Mi}
+
+metrics:
+  # For the Prometheus Operator. With tls.enabled, it turns on HTTPS at the admin port.
+  serviceMonitor:
+    enabled: false
+    interval: 30s
+    extraLabels: {}
+    # A Secret with the keys username and password, of a user with the right +info.
+    # The default is the Secret of `auth`, which then needs the key username too.
+    existingSecret: ""
+
+# Lets a drain evict one pod at a time. A single node gets no budget.
+podDisruptionBudget:
+  enabled: true
+
+# Kubernetes spreads the pods over machines, and VegaDB spreads the copies of each key in the same way.
+topologySpread:
+  # Or topology.kubernetes.io/zone. If Kubernetes does not copy that label to pods, VegaDB only knows the machines.
+  topologyKey: kubernetes.io/hostname
+  # With fewer usable machines or zones, a pod stays Pending rather than share one. Set 1 on a laptop.
+  minDomains: 3
+  nodeTaintsPolicy: Honor
+
+# How long a pod must be ready before a rolling update replaces the next one. Cached DNS records expire meanwhile.
+minReadySeconds: 30
+
+# Flags of vega-server, such as --eviction=allkeys-lru. See docs/configuration.md.
+extraArgs: []
+# Variables of the servers, in the format of a container's env.
+extraEnv: []
+
+# For the server pods.
+podLabels: {}
+podAnnotations: {}
+affinity: {}
+priorityClassName: ""
+
+# For the server pods and the jobs. The security contexts meet the Pod Security Standard "restricted".
+nodeSelector: {}
+tolerations: []
+serviceAccount:
+  # An existing account, such as one with access to S3.
+  name: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}

@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# manifests.sh DIR renders the Helm chart as the plain manifests of packaging/kubernetes, into DIR.
+set -euo pipefail
+source=$(dirname "$0")/../packaging/helm
+
+# kustomization.yaml sets the namespace.
+render() {
+	echo "# Generated from the Helm chart by \`make manifests\`. Do not edit: see docs/kubernetes.md#without-helm."
+	helm template vega "$source/vegadb" --values "$source/manifests-values.yaml" "${@/#/--show-only=templates/}" |
+		sed -e 1d -e '/^# Source: /d' -e '/^  namespace: /d' -e '/^$/d'
+}
+
+render services.yaml disruptionbudget.yaml statefulset.yaml >"$1/vega.yaml"
+render backup.yaml >"$1/backup.yaml"
