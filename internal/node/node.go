@@ -163,6 +163,22 @@ func (n *Node) Starting() bool { return n.status.Starting() }
 // ReportIndexes sets the source of wire.NodeStatus.Indexes.
 func (n *Node) ReportIndexes(states func() map[string]string) { n.status.Indexes.Store(&states) }
 
+// LoadIndexRecord reads the last value of StoreIndexRecord, if there is one.
+func (n *Node) LoadIndexRecord(record any) error {
+	if n.dir == nil {
+		return nil
+	}
+	return n.dir.Load(datadir.IndexesFile, record)
+}
+
+// StoreIndexRecord replaces datadir.IndexesFile, if the node has a directory.
+func (n *Node) StoreIndexRecord(record any) error {
+	if n.dir == nil {
+		return nil
+	}
+	return n.dir.Store(datadir.IndexesFile, record)
+}
+
 // PartitionSet returns the partitions, with the parts that write and read them.
 func (n *Node) PartitionSet() *partition.Set { return n.set }
 

@@ -80,7 +80,7 @@
 //  11. Five seconds after a change of the users, no withdrawn right or password reads or writes through the
 //     sick node, not even when its fault ends (revocation.go).
 //
-// This rule holds during a rolling restart (search_restart.go):
+// This rule holds during a rolling restart and a split (search_restart.go):
 //
 //  12. Every node that has loaded its data answers every search, although building an index takes longer than a
 //     search may.

@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/search"
 )
 
-// searchRestart restarts each node as soon as the last one is ready. Building an index takes longer than the timeout
-// of a search, and still every node with its data must answer every search.
+// searchRestart restarts each node as soon as the last one is ready, and then splits a partition. Building an index
+// takes longer than the timeout of a search, and still every node with its data must answer every search.
 func (d drill) searchRestart() error {
 	admin := d.clientOf(d.leader, "owner of the index")
 	defer admin.redis.close()
@@ -46,6 +46,8 @@ func (d drill) searchRestart() error {
 			}
 		}
 	}
+	d.operator.splitFirst()
+	time.Sleep(search.SimBuildTime) // a scan of the new partition would fail a search by then
 	return nil
 }
 

@@ -56,6 +56,13 @@ func (s searcher) expect(want, format string, values ...any) {
 	}
 }
 
+func (s searcher) expectPart(part, line string) {
+	s.t.Helper()
+	if got := s.ask("%s", line); !strings.Contains(got, part) {
+		s.t.Fatalf("%s: got %.200s, want it to contain %s", line, got, part)
+	}
+}
+
 const (
 	createNumbers = "FT.CREATE numbers PREFIX 1 doc: SCHEMA n NUMERIC t TEXT"
 	// patiently keeps a search from failing because an election or a conflict happens to take long.

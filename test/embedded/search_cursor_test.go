@@ -133,6 +133,8 @@ func TestSearchCursor_BelongsToItsUserAndExpires(t *testing.T) {
 
 		next = expectPage(admin, exportItems+" MAXIDLE 500", "b0/0", "b1/1")
 		expectAll(dialRESP3(t, addr, "AUTH open any"), next, "Cursor not found")
+		expectAll(admin, "ACL SETUSER app +vega|as", "OK")
+		expectAll(logInAsApp(t, node), "VEGA AS RULES 2 default 127.0.0.1:1 SELECT 0 "+next, "Cursor not found")
 		time.Sleep(600 * time.Millisecond) // of simulated time
 		expectAll(admin, next, "Cursor not found")
 	})

@@ -206,3 +206,104 @@ func TestSearch_AsksOtherNodesIfItsOwnIndexIsIncomplete(t *testing.T) {
 		}
 	})
 }
+
+func TestSearch_AnIndexThatDidNotFitIsStillNewAfterARestart(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 2, func(c *vegadb.Config) { c.MemoryLimit = searchMemoryLimit })
+		time.Sleep(5 * time.Second) // the nodes' starts are over
+		c := newSearcher(t, cluster.Addrs()[0], 0)
+		c.expect("OK", "FT.CREATE small SCHEMA n NUMERIC")
+		c.writeBurst("a", 41, 1000) // their index needs about 110 % of the limit
+		time.Sleep(time.Second)
+		c.expect("OK", "FT.ALTER small SCHEMA ADD t TEXT")
+		c.expectPart("OOM", "FT.SEARCH small a1x1")
+		for i := range 3 {
+			if err := cluster.Stop(t.Context(), i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i := range 3 {
+			if _, err := cluster.Restart(i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, n := range cluster.Nodes() {
+			suite.Eventually(t, "a node is ready", func() bool { return n.Facts().State.Ready })
+		}
+		c = newSearcher(t, cluster.Addrs()[0], 0)
+		c.expectPart("OOM", "FT.SEARCH small a1x1"+patiently)
+		c.expect("1", "HSET doc:new n 1")
+		c.expect("[1 doc:new]", "FT.SEARCH small @n:[1,1] NOCONTENT")
+	})
+}
+
+func TestSearch_ACacheEvictsOnlyForANewIndexThatWillFit(t *testing.T) {
+	withSmallNode(t, "allkeys-lru", func(c searcher, server *vegadb.Node) {
+		time.Sleep(time.Second) // the node's start is over
+		c.expect("OK", "FT.DROPINDEX numbers")
+		time.Sleep(3 * time.Second)
+		c.writeBurst("a", 2000, 250)
+		c.expect("OK", createNumbers)
+		c.expectPart("OOM", countNumbers)
+		c.expect("2000", "DBSIZE")
+
+		c.expect("OK", "FT.DROPINDEX numbers")
+		c.expect("OK", "CONFIG SET maxmemory %d", server.Facts().Memory.UsedBytes+16<<10)
+		c.expect("OK", "FT.CREATE small SCHEMA n NUMERIC")
+		c.expect("[0]", "FT.SEARCH small @n:[1,1]")
+	})
+}
+
+const (
+	createMixed = "FT.CREATE mixed SCHEMA title TEXT g TAG v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2"
+	hybridMixed = "FT.HYBRID mixed SEARCH red VSIM @v $q PARAMS 2 q A"
+)
+
+func TestSearch_TheOldIndexAnswersWordsUntilADocumentHasTheAddedText(t *testing.T) {
+	withSmallNode(t, "noeviction", func(c searcher, _ *vegadb.Node) {
+		time.Sleep(time.Second) // the node's start is over
+		c.expect("OK", "FT.DROPINDEX numbers")
+		c.expect("OK", createMixed)
+		time.Sleep(3 * time.Second)
+		c.expect("3", "HSET fox title red g animal v A")
+		c.writeBurst("a", 2000, 50)
+		// These tags do not fit, so the rebuild never ends.
+		c.expect("OK", "FT.ALTER mixed SCHEMA ADD note TEXT t TAG SEPARATOR x")
+		c.expectPart("OOM", "FT.TAGVALS mixed t")
+		c.expect("[animal]", "FT.TAGVALS mixed g")
+		c.expect("[1 fox]", "FT.SEARCH mixed red NOCONTENT")
+		c.expectPart("fox", hybridMixed)
+
+		c.expect("1", "HSET rose note red")
+		c.expectPart("OOM", "FT.SEARCH mixed red")
+		c.expectPart("OOM", hybridMixed)
+		c.expect("[1 fox]", "FT.SEARCH mixed @title:red NOCONTENT")
+		c.expect("OK", "FT.ALTER mixed SCHEMA ADD more TEXT") // now only a scan can find the note
+		c.expectPart("OOM", "FT.SEARCH mixed red")
+	})
+}
+
+func TestSearch_HybridAndTagValuesObeyTheLimits(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newSearcher(t, vegadbtest.Start(t, func(c *vegadb.Config) {
+			c.MaxValueBytes = 1 << 20
+			c.OutputLimit = 4 << 20
+			c.BufferLimit = 8 << 20
+		}).Addr(), 0)
+		c.expect("OK", createMixed)
+		for i := range 1200 {
+			c.expect("3", "HSET doc:%d title red v A g %010000[1]d", i)
+		}
+		hybrid := strings.Replace(hybridMixed, "PARAMS", "COMBINE RRF 2 WINDOW 1200 LOAD 1 @g LIMIT 0 1200 PARAMS", 1)
+		c.expectPart("buffer-limit", hybrid)
+		c.expectPart("buffer-limit", "FT.TAGVALS mixed g")
+		for i := range 1200 {
+			c.expect("0", "HSET doc:%d g %[1]d", i)
+		}
+		c.expect("OK", "CONFIG SET work-limit 1000")
+		c.expectPart("work-limit", hybrid)
+		c.expectPart("work-limit", "FT.TAGVALS mixed g")
+	})
+}

@@ -22,6 +22,8 @@ type barrier struct {
 	keysOnly bool
 	// awaitsBuild is set if the search waits for an unfinished index.
 	awaitsBuild bool
+	// mayOvertake is set if the search can use an outdated index together with a delta.
+	mayOvertake bool
 }
 
 // readWaiter is a partition.ReadWaiter for several partitions. Its capacity is their number.

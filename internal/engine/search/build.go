@@ -29,6 +29,8 @@ type build struct {
 
 	bytesPerKey     int64 // the most that a recent document has added
 	bytesFromWrites int64 // the growth that has not come from scans
+	// allowance is the size up to which a cache evicts keys for a new index; 0: it has not needed that yet.
+	allowance int64
 }
 
 // failure has the conditions under which an index did not fit.
@@ -121,18 +123,51 @@ func (x *localIndex) mustQueue() bool {
 // mayHaveFitted reports whether the index may have been complete before the node restarted.
 func (x *localIndex) mayHaveFitted() bool { return x.isRestored && x.failures < 2 }
 
+// wasAdmitted reports whether the node has accepted the documents together with their index.
+func (x *localIndex) wasAdmitted() bool {
+	followsImport := x.bytesFromWrites > x.bytes()/4 && !x.wasUnproven
+	return x.isEstablished || x.mayHaveFitted() || followsImport
+}
+
+// deservesEviction reports whether a cache should evict keys for a new index. It extrapolates the size of the index
+// from the scans so far, so that a cache does not lose its keys to an index that fails anyway.
+func (x *localIndex) deservesEviction() bool {
+	if x.allowance == 0 || !x.data.Limiter.Evictor.CanEvict() {
+		return false
+	}
+	size := x.bytes() + int64(x.postponed.Len())*x.bytesPerKey
+	isSmall := size <= memory.Slack(x.data.Memory.Limit())
+	return isSmall || float64(size) <= float64(x.allowance)*x.progress()
+}
+
+// progress returns the share of this node's replicas that is scanned.
+func (x *localIndex) progress() float64 {
+	if len(x.replicas) == 0 {
+		return 0
+	}
+	var present, left float64
+	for _, r := range x.replicas {
+		if !r.absent {
+			present++
+		}
+		if r.scanning {
+			left += 1 - float64(r.cursor)/scanEnd
+		}
+	}
+	return 1 - left/max(present, 1)
+}
+
 // ceiling returns the size of the node's data up to which the index may grow.
 func (x *localIndex) ceiling() int64 {
 	usage := x.data.Memory
 	own := x.bytes()
-	followsImport := x.bytesFromWrites > own/4 // these writes were admitted together with their index
-	wasAdmitted := x.isEstablished || x.mayHaveFitted() || followsImport
+	wasAdmitted := x.wasAdmitted()
 	if budget := usage.Budget(); wasAdmitted && budget.Limited() {
 		// The limit may have been lowered since the writes, so their index may use the rest of the budget.
 		affordable := usage.Data() + (budget.Size()-budget.Used())/2
 		return max(memory.Ceiling(usage), min(affordable, usage.HighestLimit()/4*5))
 	}
-	if wasAdmitted || x.data.Limiter.Evictor.CanEvict() {
+	if wasAdmitted || x.deservesEviction() {
 		return memory.Ceiling(usage)
 	}
 	// A new index stops early enough that no write is refused or delayed for it.
@@ -144,7 +179,12 @@ func (x *localIndex) ceiling() int64 {
 // lackMemory is called when the next document does not fit. It sets the obstacle, and frees a new index.
 func (x *localIndex) lackMemory() {
 	usage := x.data.Memory
-	awaitsEviction := usage.Over() && x.data.Limiter.Evictor.CanEvict()
+	canEvict := x.data.Limiter.Evictor.CanEvict()
+	if canEvict && !x.wasAdmitted() && x.allowance == 0 {
+		x.allowance = x.bytes() + x.data.Limiter.Evictable()/4
+		return
+	}
+	awaitsEviction := usage.Over() && canEvict && (x.wasAdmitted() || x.deservesEviction())
 	awaitsCollector := x.mayHaveFitted() && usage.Budget().Room() < 0 && time.Since(x.advancedAt) < firstRetry
 	if awaitsEviction || awaitsCollector {
 		x.obstacle = x.buildingError()
@@ -206,21 +246,20 @@ func (x *localIndex) publish() {
 		Database: x.database, Name: x.name, Failed: x.failure != nil || isOutOfMemory(x.obstacle),
 		Documents: int64(x.index.Len()), Bytes: x.bytes(), Backlog: int64(len(x.backlog) + x.postponed.Len()),
 	}}
-	scanned := float64(len(x.replicas))
 	for _, r := range x.replicas {
 		if r.tracker != nil {
 			status.followed++
 			status.Backlog += int64(r.tracker.Pending())
 		}
-		if r.scanning {
-			scanned -= 1 - float64(r.cursor)/scanEnd
-		}
 	}
-	status.Progress = scanned / float64(max(len(x.replicas), 1))
+	status.Progress = x.progress()
 	x.updateBuild(status.Backlog)
 	status.build = x.build
 
 	x.data.Memory.AddIndexBytes(status.Bytes - x.status.Swap(status).Bytes)
+	if status.Failed {
+		timeutil.Signal(x.failed)
+	}
 	if x.obstacle == nil && !status.Failed {
 		x.growth.Set(status.Backlog * x.bytesPerKey)
 	} else {

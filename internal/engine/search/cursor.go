@@ -50,7 +50,7 @@ func indexName(cmd *request.Command) string {
 // cursorOwner identifies the database and the user of the command.
 func (c *search) cursorOwner() string {
 	user := c.command.Rights().Name
-	if origin := c.command.OnBehalfOf; origin != nil {
+	if origin := c.command.OnBehalfOf; origin != nil && origin.IsTrusted {
 		user = origin.User
 	}
 	return fmt.Sprintf("%d %s", c.database, user)

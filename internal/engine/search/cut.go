@@ -1,26 +1,37 @@
 package search
 
-import "context"
+import (
+	"context"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
 
 // slowWork is the work after which a query gives way to others: a few milliseconds.
 const slowWork = 4 << 10
+
+// hold is the state of a round during atCut.
+type hold struct {
+	tables     *tables
+	delta      *delta // nil: the index has the round's cut
+	holdsIndex bool
+	slowAt     time.Time
+	isSlow     bool // it counts in localIndex.slowReaders
+}
 
 // atCut calls run with the index at a cut that is at least as new as the barrier. The error is errRetry if the result
 // of run must be discarded. During a rebuild, it uses the old index if that has the fields of the request.
 func (r *round) atCut(ctx context.Context, run func() error) error {
 	current := r.index
 	defer func() { r.index = current }()
-	err := current.beginRead(ctx, r.barrier)
+	err := r.beginCut(ctx)
 	if isDeclined(err) {
-		if old := r.standIn(current); old != nil && r.fieldsNeeded() <= len(old.schema.Fields) {
-			r.index = old
-			err = old.beginRead(ctx, r.barrier)
-		}
+		err = r.beginCutOfStandIn(ctx, err)
 	}
 	if err != nil {
 		return err
 	}
-	r.tables = &r.index.tables
 	defer r.endCut()
 	err = run()
 	if !r.tables.followsAll(r.barrier) {
@@ -29,28 +40,78 @@ func (r *round) atCut(ctx context.Context, run func() error) error {
 	return err
 }
 
-func (r *round) fieldsNeeded() int {
+// beginCut read-locks the index, and sets the tables. Unless it fails, the caller must call endCut.
+func (r *round) beginCut(ctx context.Context) error {
+	isOutdated, err := r.index.beginRead(ctx, r.barrier)
+	if err != nil {
+		return err
+	}
+	r.hold = hold{tables: &r.index.tables, holdsIndex: true, slowAt: time.Now().Add(r.index.slowAfter())}
+	r.Outdated = nil
+	if isOutdated && !r.overtake() {
+		r.endCut()
+		r.barrier.mayOvertake = false
+		return r.beginCut(ctx)
+	}
+	return nil
+}
+
+// beginCutOfStandIn is beginCut for the old index. It returns refusal if that cannot give a complete answer.
+func (r *round) beginCutOfStandIn(ctx context.Context, refusal error) error {
+	altered := r.index.schema
+	old := r.standIn(r.index)
+	if old == nil || r.fieldsNeeded(true) > len(old.schema.Fields) {
+		return refusal
+	}
+	needsAddedText := r.fieldsNeeded(false) > len(old.schema.Fields)
+	r.index = old
+	if !needsAddedText {
+		return r.beginCut(ctx)
+	}
+	if old.altered.Swap(altered) != altered {
+		timeutil.Signal(old.wake)
+	}
+	r.barrier.mayOvertake = false // a delta does not look for added text
+	if err := r.beginCut(ctx); err != nil || old.added.isAbsent(altered) {
+		return err
+	}
+	defer r.endCut()
+	if old.seeksAddedText() && !isUnfinished(refusal) {
+		return old.buildingError() // so that the search tries again
+	}
+	return refusal
+}
+
+func (r *round) fieldsNeeded(lacksNoText bool) int {
 	if r.request == nil {
 		return len(r.index.schema.Fields)
 	}
-	return r.request.FieldsNeeded()
+	return r.request.FieldsNeeded(lacksNoText)
 }
 
-func (r *round) holdsIndex() bool { return r.tables == &r.index.tables }
+func (r *round) hasOwnTrackers() bool { return r.tables != &r.index.tables }
 
 func (r *round) endCut() {
-	if r.holdsIndex() {
-		r.index.endRead()
-	} else {
+	if r.holdsIndex {
+		r.releaseIndex()
+	}
+	if r.hasOwnTrackers() {
 		r.tables.stopTrackers()
 	}
+}
+
+func (r *round) releaseIndex() {
+	if r.isSlow {
+		r.index.slowReaders.Add(-1)
+	}
+	r.holdsIndex = false
+	r.index.endRead()
 }
 
 // yield implements index.Scope.Yield. A slow query that holds up the index continues with trackers of its own,
 // which keep its cut. It stays if buffer-limit has no room for its copies.
 func (r *round) yield(bytes int, detach func()) {
-	x := r.index
-	if r.work < slowWork || !x.isWanted.Load() {
+	if r.work < slowWork || !r.index.isWanted.Load() {
 		return
 	}
 	if r.charge(bytes) != nil {
@@ -58,22 +119,30 @@ func (r *round) yield(bytes int, detach func()) {
 		return
 	}
 	detach()
+	if !r.hasOwnTrackers() {
+		r.useOwnTrackers((*store.Tracker).Fork)
+	}
+	r.releaseIndex()
+}
+
+// useOwnTrackers makes the round read its documents through trackers that it derives from those of the index.
+func (r *round) useOwnTrackers(derive func(*store.Tracker, func([]byte) bool) *store.Tracker) {
+	x := r.index
 	own := x.tables
 	own.replicas = nil
 	for _, shared := range x.replicas {
 		fork := &replica{Partition: shared.Partition, grant: shared.grant, now: shared.now}
 		if _, isSearched := r.barrier.times[shared.Number]; isSearched {
-			fork.tracker = shared.tracker.Fork(func(stored []byte) bool { return x.covers(fork, stored) })
+			fork.tracker = derive(shared.tracker, func(stored []byte) bool { return x.covers(fork, stored) })
 		}
 		own.replicas = append(own.replicas, fork)
 	}
 	r.tables = &own
-	x.endRead()
 }
 
 // chargePins charges the old values that writers have kept for this query alone.
 func (r *round) chargePins(of *replica) error {
-	if r.holdsIndex() || of.tracker.Bytes() == of.charged {
+	if !r.hasOwnTrackers() || of.tracker.Bytes() == of.charged {
 		return nil
 	}
 	grown := of.tracker.Bytes() - of.charged

@@ -22,17 +22,18 @@
 // first write to a document pins its old value. So a query sees the index and the documents at the same moment, and
 // holds no lock that a writer needs. Searches share a cut if it is new enough for them, and then run in parallel.
 // When a slow query holds up the next cut, it copies what it still needs from the index, forks the trackers, and
-// unlocks the index (cut.go). It can do so only after it has found and scored its matches.
+// unlocks the index (cut.go). It can do so only after it has found and scored its matches. Until then, other
+// searches overtake it with a small index of the changed documents (overtake.go).
 //
 // # Builds
 //
-// A new index, a restart, a flush, a swap, a received snapshot, the new partition of a split, and a tracker that has
-// fallen too far behind are all handled in the same way: the partition's table is scanned (replica.go). Meanwhile, the
+// A new index, a restart, a flush, a swap, a received snapshot, and a tracker that has fallen too far behind are all
+// handled in the same way: the table is scanned (replica.go). A split usually needs no scan (split.go). Meanwhile, the
 // index declines searches with INDEXING (build.go). The node with the client then asks the other replicas
 // (routes.go). If they all decline, it starts again until its time runs out.
 //
 // After FT.ALTER, and when deletions have left an index mostly empty, a new index is built beside the old one
-// (watch.go). The old one stands in for the requests that need only its fields.
+// (watch.go). The old one stands in for the requests that need only its fields (see also added_text.go).
 //
 // # Memory
 //
@@ -41,6 +42,7 @@
 // the node above memory-limit is postponed until the backlog is empty, because deletions and evictions free memory.
 // Postponed documents may then use up to memory.Ceiling. If one does not fit, searches fail with OOM.
 // A new index must stay below the limit. Otherwise it is freed, and tries again when there is more room.
+// It stays new across restarts (unproven.go).
 // FT.DROPINDEX with DD only needs the keys, so it finishes the scan regardless, and lists the postponed ones too.
 //
 // # Transactions across partitions
@@ -75,7 +77,7 @@
 //
 // # Goroutines and locks
 //
-// One goroutine reads the definitions, to build and free indexes. Each index has a goroutine that
+// One goroutine reads the definitions, to build and free indexes, and one writes to disk. Each index has one that
 // keeps it close to the tables, and each request of another node has a goroutine. Close waits for all of them.
 //
 // The lock order is localIndex.turn, localIndex.mu, and then the stripes. Service.mu is never held with any of them.

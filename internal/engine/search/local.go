@@ -15,15 +15,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // localIndex is the index of one definition over all replicas of this node.
 type localIndex struct {
-	name       string
-	args       []string // of the definition
-	isRestored bool     // it was defined when the node started
-	growth     *memory.Backlog
+	name   string
+	args   []string // of the definition
+	digest string   // see unproven
+	// If the index was defined when the node started, one of these is set.
+	isRestored, wasUnproven bool
+	failed                  chan<- struct{} // gets a signal while the index is out of memory
+	growth                  *memory.Backlog
 
 	wake     chan struct{} // signals run that there may be work
 	stop     context.CancelFunc
@@ -34,6 +38,9 @@ type localIndex struct {
 	isQueued atomic.Bool // an older index is being built, and gets the memory first
 	isWanted atomic.Bool // a goroutine needs mu, so slow queries should leave
 
+	slowReaders atomic.Int32                  // queries that hold mu, and may be overtaken
+	altered     atomic.Pointer[schema.Schema] // the schema whose added text a search has asked about
+
 	// A goroutine needs both turn and mu to change the fields below, and either one to read them. Queries share mu.
 	// turn is a semaphore, so waiting for it is fair and can time out. It also lets a search go from its cut to its
 	// query without another cut in between.
@@ -43,6 +50,7 @@ type localIndex struct {
 
 	tables // only its slots and replicas change
 	build
+	added   addedText
 	index   *index.Index // nil after free
 	backlog []string     // stored keys that the last cut has taken, and that are not refreshed yet
 	pinned  bool         // all trackers keep the values of the last cut
@@ -81,9 +89,13 @@ func (x *localIndex) tryLock() bool {
 	return isLocked
 }
 
-// lock locks mu, unless ctx ends before the running queries do. The caller has the turn, so no query can start.
-func (x *localIndex) lock(ctx context.Context) bool {
+// lock locks mu, unless ctx ends or givesUp returns true before the running queries end. The caller has the turn, so
+// no query can start.
+func (x *localIndex) lock(ctx context.Context, givesUp func() bool) bool {
 	for !x.tryLock() {
+		if givesUp() {
+			return false
+		}
 		select {
 		case <-x.readerLeft:
 		case <-ctx.Done():
@@ -123,10 +135,8 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 		return false
 	}
 	defer x.endTurn()
-	// Searches catch up by themselves, so it is not worth holding them up while a slow query ends. But they do not
-	// link vectors, and a steady stream of them must not prevent that.
-	isLocked := x.tryLock() || (x.index.Unlinked() > 0 && x.lock(ctx))
-	if !isLocked {
+	// Searches catch up by themselves, so it is not worth holding them up while a slow query ends.
+	if !x.lock(ctx, func() bool { return !x.hasOwnWork() || x.hasSlowReader() }) {
 		timeutil.Signal(x.wake)
 		return false
 	}
@@ -137,12 +147,18 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	}
 	x.attachAll()
 	x.takeChanges()
+	if x.seeksAddedText() {
+		x.seekAddedText()
+	}
 	if x.isBehind(false) {
 		return x.catchUpSome(false) == nil // otherwise the service wakes it for another try
 	}
 	x.obstacle = nil
-	return x.index.Maintain(vectorsPerStep)
+	return x.index.Maintain(vectorsPerStep) || x.seeksAddedText()
 }
+
+// hasOwnWork reports whether maintain has work that no search does. A steady stream of searches must not prevent it.
+func (x *localIndex) hasOwnWork() bool { return x.index.Unlinked() > 0 || x.seeksAddedText() }
 
 func (r *replica) hasChanged() bool { return r.tracker != nil && r.tracker.Pending() > 0 }
 func (r *replica) isScanning() bool { return r.scanning }
@@ -172,20 +188,25 @@ func (x *localIndex) takeChanges() {
 func (x *localIndex) cut() {
 	x.cuts.Add(1)
 	x.tableBytes = x.data.Memory.TableBytes()
+	x.backlog = append(x.backlog, x.cutTrackers()...)
+	x.pinned = true
+}
+
+// cutTrackers makes the trackers keep the current values, and returns the stored keys that they had noted.
+func (x *tables) cutTrackers() (keys []string) {
 	var together []*store.Tracker
 	for _, r := range x.replicas {
 		switch {
 		case r.tracker == nil:
 		case x.data.Clustered:
 			// One at a time, so that a long entry in one partition does not keep the others locked.
-			x.backlog = append(x.backlog, store.Cut(true, r.tracker)...)
+			keys = append(keys, store.Cut(true, r.tracker)...)
 			r.markAtCut = r.mark.Load()
 		default:
 			together = append(together, r.tracker)
 		}
 	}
-	x.backlog = append(x.backlog, store.Cut(true, together...)...)
-	x.pinned = true
+	return append(keys, store.Cut(true, together...)...)
 }
 
 // catchUpSome takes one step with the backlog, and one with a scan or with the postponed documents. It fails if only
@@ -199,7 +220,7 @@ func (x *localIndex) catchUpSome(keysOnly bool) error {
 		return x.obstacle
 	}
 	left := max(len(x.backlog)-keysPerStep, 0)
-	changed := x.backlog[left:]
+	changed := slices.Clone(x.backlog[left:]) // refresh may append to the backlog
 	x.backlog = x.backlog[:left]
 	if left == 0 {
 		x.backlog = nil // frees the array
@@ -264,12 +285,16 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	_, plain := database.Split(stored)
 	key := storedKey[len(stored)-len(plain):]
 	read := x.readDocument(r, stored, r.now, func(d index.Document) {
+		x.added.check(d)
 		before := x.index.Bytes()
 		fits = room > 0 && x.index.Set(key, slot, d, room)
 		if fits {
 			x.bytesPerKey = max(x.index.Bytes()-before, x.bytesPerKey*31/32)
 		}
 	})
+	if x.data.Slots.Load() != x.slots {
+		x.backlog = append(x.backlog, storedKey) // a split may just have moved the key out of that table
+	}
 	r.deadlines.set(storedKey, read.deadline)
 	switch {
 	case !read.found:
@@ -281,29 +306,35 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	return fits
 }
 
-// beginRead read-locks the index at a cut that is at least as new as a barrier. After an error, it holds no lock.
-func (x *localIndex) beginRead(ctx context.Context, b *barrier) error {
+// beginRead read-locks the index at a cut that is at least as new as a barrier, or at an outdated one if the
+// search can overtake. After an error, it holds no lock.
+func (x *localIndex) beginRead(ctx context.Context, b *barrier) (isOutdated bool, err error) {
 	earlierCuts := x.cuts.Load()
 	if x.declines(ctx, b) {
-		return x.buildingError()
+		return false, x.buildingError()
 	}
 	if !x.takeTurn(ctx) {
-		return x.lateError()
+		return false, x.lateError()
 	}
 	defer x.endTurn()
 	for steps := 0; !x.matches(b, earlierCuts); steps++ {
+		if x.canOvertake(b) {
+			x.isWanted.Store(true)
+			isOutdated = true
+			break
+		}
 		if x.declines(ctx, b) {
-			return x.buildingError()
+			return false, x.buildingError()
 		}
 		if steps > 0 && ctx.Err() != nil {
-			return x.lateError()
+			return false, x.lateError()
 		}
 		if err := x.advance(ctx, b); err != nil {
-			return err
+			return false, err
 		}
 	}
 	x.mu.RLock()
-	return nil
+	return isOutdated, nil
 }
 
 // followsAll reports whether the trackers have missed no change in the partitions of a barrier.
@@ -345,8 +376,11 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	if x.index == nil {
 		return errRetry
 	}
-	if !x.lock(ctx) {
-		return errTimeout
+	if !x.lock(ctx, func() bool { return x.canOvertake(b) }) {
+		if ctx.Err() != nil {
+			return errTimeout
+		}
+		return nil
 	}
 	defer x.mu.Unlock()
 	defer x.publish()

@@ -310,3 +310,86 @@ func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
 		}
 	})
 }
+
+// run returns the reply to a request.
+func (f fixture) run(kind rows.Command, args string) (reply string, overtook bool) {
+	r := f.startRound()
+	r.action = actionRows
+	r.kind = kind
+	for _, arg := range strings.Fields(args) {
+		r.args = append(r.args, strings.ReplaceAll(arg, "·", " "))
+	}
+	r.barrier.mayOvertake = true
+	for i := range r.noted {
+		r.noted[i].index = math.MaxUint64
+	}
+	if err := r.parse(); err != nil {
+		f.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(f.Context(), 10*time.Millisecond)
+	defer cancel()
+	var w resp.Writer
+	err := r.atCut(ctx, func() error {
+		if _, err := r.answerAtCut(); err != nil {
+			return err
+		}
+		return r.request.Reply(&w, r.results, &r.Scope, 0)
+	})
+	if err != nil {
+		return err.Error(), false
+	}
+	return string(w.Buf), r.delta != nil
+}
+
+func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
+	requests := map[string]rows.Command{
+		"red|fox WITHSCORES":                                                           rows.Search,
+		"-fox SORTBY n DESC LIMIT 1 3":                                                 rows.Search,
+		"*=>[KNN·4·@v·$q] PARAMS 2 q A DIALECT 2":                                      rows.Search,
+		"@v:[VECTOR_RANGE·30·$q] PARAMS 2 q A DIALECT 2":                               rows.Search,
+		"* GROUPBY 1 @t REDUCE AVG 1 @n AS a SORTBY 1 @t":                              rows.Aggregate,
+		"SEARCH re* VSIM @v $q KNN 2 K 3 COMBINE LINEAR 4 ALPHA 1 BETA 1 PARAMS 2 q A": rows.Hybrid,
+		"g": rows.TagValues,
+	}
+	inBothModes(t, func(f fixture) {
+		const fields = "SCHEMA n NUMERIC t TEXT g TAG v VECTOR HNSW 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2"
+		f.index, _ = f.service.open(0, &definitions.Index{Name: "all", Args: strings.Fields(fields)})
+		for i := range 12 {
+			f.write("HSET doc:%d n %[1]d g g%[1]d t %s v %c", i, []string{"red", "red,fox", "dog"}[i%3], 'A'+i)
+		}
+		time.Sleep(4 * refreshDelay) // the vectors are linked
+		f.write("HPEXPIRE doc:3 %d FIELDS 2 t g", slowRead.Milliseconds())
+		during := map[string]string{}
+		slow := f.startRound()
+		err := slow.atCut(f.Context(), func() error {
+			f.write("HDEL doc:0 n g t v")
+			f.write("HSET doc:1 n 50 g changed t red v Z")
+			f.write("HSET doc:2 n unfit")
+			f.write("HSET doc:new n 60 t fox,fox,red v B")
+			time.Sleep(2 * slowRead)
+			err := slow.Flush()
+			for args, kind := range requests {
+				reply, overtook := f.run(kind, args)
+				if !overtook {
+					f.Errorf("%s has not overtaken the slow query: %q", args, reply)
+				}
+				during[args] = reply
+			}
+			for i := range maxDeltaKeys {
+				f.write("HSET many:%d n unfit", i)
+			}
+			if reply, _ := f.run(rows.Search, "*"); reply != errTimeout.Error() {
+				f.Errorf("after too many writes, a search returned %.100q; want it to wait", reply)
+			}
+			return err
+		})
+		if err != nil {
+			f.Fatal(err)
+		}
+		for args, kind := range requests {
+			if after, overtook := f.run(kind, args); after != during[args] || overtook {
+				f.Errorf("%s returned\n%q beside the slow query, and\n%q after it", args, during[args], after)
+			}
+		}
+	})
+}

@@ -49,10 +49,10 @@ type round struct {
 	question
 	meter
 	index.Scope
+	hold
 
 	barrier *barrier // of the partitions in noted
 	index   *localIndex
-	tables  *tables       // at the cut
 	request *rows.Request // if the action needs one
 
 	// Only the node with the client has these.
@@ -68,7 +68,7 @@ type round struct {
 func (s *Service) newRound(ctx context.Context, q question, account resp.Account) *round {
 	r := &round{Service: s, question: q, progress: 1}
 	r.meter = meter{ctx: ctx, limits: s.data.ReadLimits(), account: account}
-	r.Meter = index.Meter{Spend: r.spend, Charge: r.charge, Used: -freeBytes}
+	r.Meter = index.Meter{Spend: r.spendAtCut, Charge: r.charge, Used: -freeBytes}
 	r.Load = r.load
 	return r
 }
@@ -101,11 +101,14 @@ func (r *round) parse() (err error) {
 	return err
 }
 
+// timeOf returns the time by which the round judges expiry in a partition.
+func (r *round) timeOf(p *replica) int64 { return max(p.now, r.barrier.times[p.Number]) }
+
 // load implements index.Scope.Load. It is valid during atCut.
 func (r *round) load(key string, use func(index.Document)) {
 	stored := r.tables.storedKey(key)
 	owner, _ := r.tables.ownerOf(stored)
-	read := r.tables.readDocument(owner, stored, max(owner.now, r.barrier.times[owner.Number]), use)
+	read := r.tables.readDocument(owner, stored, r.timeOf(owner), use)
 	r.Work(int(read.work))
 	r.Err = cmp.Or(r.Err, read.err, r.chargePins(owner))
 	if !read.found {
@@ -123,6 +126,7 @@ func (r *round) answer() (body []byte, err error) {
 	default:
 		r.barrier.keysOnly = r.action == actionKeys
 		r.barrier.awaitsBuild = r.barrier.keysOnly
+		r.barrier.mayOvertake = !r.barrier.keysOnly
 		err = r.atCut(r.ctx, func() (err error) {
 			body, err = r.answerAtCut()
 			return err
@@ -141,21 +145,20 @@ func (r *round) answer() (body []byte, err error) {
 }
 
 func (r *round) answerAtCut() ([]byte, error) {
-	x := r.index
 	if r.action == actionStatistics { // these sums only weigh the words, so they need not be of one moment
-		return x.index.Statistics(r.request.Query, &r.Scope)
+		statistics := r.localStatistics()
+		return statistics.Append(nil), r.Err
 	}
 	if r.pause != 0 {
 		r.data.Node.Transactions().Resume(r.pause, len(r.noted))
 	}
 	for _, noted := range r.noted {
-		if x.replicas[noted.partition].markAtCut > noted.index {
+		if r.tables.replicas[noted.partition].markAtCut > noted.index {
 			return nil, errConflict // another partition may still lack its part of that transaction
 		}
 	}
 	if r.action.givesRows() {
-		r.Yield = r.yield
-		result, err := r.localRequest().Run(x.index, &r.Scope)
+		result, err := r.localRows()
 		r.results = append(r.results, result)
 		return nil, err
 	}

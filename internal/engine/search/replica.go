@@ -41,6 +41,10 @@ type replica struct {
 	scanning bool
 	cursor   uint64
 
+	// See split.go.
+	isScanned atomic.Bool
+	child     atomic.Pointer[replica]
+
 	now       int64 // the time by which expiry is judged, in unix ms. Only searches advance it
 	deadlines deadlines
 }
@@ -78,7 +82,7 @@ func (x *localIndex) needsAttach(r *replica) bool {
 func (x *localIndex) attachAll() {
 	x.slots = x.data.Slots.Load()
 	for _, p := range x.data.Partitions[len(x.replicas):x.slots.Len()] {
-		x.replicas = append(x.replicas, &replica{Partition: p})
+		x.replicas = append(x.replicas, x.inherit(p))
 	}
 	for _, r := range x.replicas {
 		if x.needsAttach(r) {
@@ -90,9 +94,7 @@ func (x *localIndex) attachAll() {
 // attach starts to follow a partition from scratch. It keeps the documents that the index already has, because
 // most of them are usually unchanged, and their vectors are expensive to link again.
 func (x *localIndex) attach(old *replica) {
-	if old.tracker != nil {
-		old.tracker.Stop()
-	}
+	old.stop()
 	r := &replica{Partition: old.Partition}
 	x.replicas[r.Number] = r
 	x.pinned = false
@@ -110,7 +112,7 @@ func (x *localIndex) attach(old *replica) {
 	}
 	r.grant = grant
 	r.tracker = r.Table.Track(x.trackOptions(r))
-	r.mark.Store(r.Raft().Visible()) // the scan may find any transaction so far
+	r.mark.CompareAndSwap(0, r.Raft().Visible()) // the scan may find any transaction so far
 	r.scanning = true
 	x.startBuild()
 }
@@ -119,8 +121,9 @@ func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
 	o := store.TrackOptions{
 		Database: x.database,
 		Kind:     store.KindHash,
-		MaxBytes: maxNotedBytes / int64(x.slots.Len()),
+		MaxBytes: maxNotedBytes / int64(x.data.Slots.Load().Len()),
 		Wake:     x.wake,
+		OnSplit:  func(child int) { x.trackChild(r, child) },
 	}
 	if x.schema.JSON {
 		o.Kind = store.KindDocument
@@ -143,12 +146,19 @@ func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
 	return o
 }
 
+func (r *replica) stop() {
+	if r.tracker != nil {
+		r.tracker.Stop()
+	}
+	if child := r.child.Swap(nil); child != nil {
+		child.stop()
+	}
+}
+
 // stopTrackers stops following the tables.
 func (x *tables) stopTrackers() {
 	for _, r := range x.replicas {
-		if r.tracker != nil {
-			r.tracker.Stop()
-		}
+		r.stop()
 	}
 	x.replicas = nil
 	x.slots = nil
@@ -172,6 +182,7 @@ func (x *localIndex) scanSome(r *replica) (keys []string) {
 	})
 	x.advancedAt = time.Now()
 	r.scanning = r.cursor != 0 || prolongScan(x.buildingSince)
+	r.isScanned.Store(!r.scanning)
 	return keys
 }
 
@@ -226,4 +237,19 @@ func (d *deadlines) due(now int64) (key string, ok bool) {
 	}
 	first, _ := d.byTime.Min()
 	return first.key, first.at <= now
+}
+
+// firstDue returns up to n keys whose deadlines have passed at a time.
+func (d *deadlines) firstDue(now int64, n int) (keys []string) {
+	if len(d.byKey) == 0 {
+		return nil
+	}
+	d.byTime.Scan(func(next deadline) bool {
+		if next.at > now {
+			return false
+		}
+		keys = append(keys, next.key)
+		return len(keys) < n
+	})
+	return keys
 }

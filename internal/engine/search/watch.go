@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/search/definitions"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -104,11 +105,18 @@ func (s *Service) reconcile(p *partition.Partition) error {
 	olderIsBuilding := false
 	for _, x := range all {
 		defined[x] = true
-		standsIn[s.standInLocked(x)] = true
-		x.isQueued.Store(olderIsBuilding)
-		olderIsBuilding = olderIsBuilding || (x.isRestored && x.status.Load().state() == wire.IndexBuilding)
+		old := s.standInLocked(x)
+		standsIn[old] = true
+		if x.isRestored {
+			x.isQueued.Store(olderIsBuilding)
+		}
+		olderIsBuilding = olderIsBuilding || x.isBeingRestored() || (old != nil && old.isBeingRestored())
 	}
+	timeutil.Signal(s.checkUnproven)
 	for id, x := range s.indexes {
+		if !x.isRestored {
+			x.isQueued.Store(olderIsBuilding)
+		}
 		// A search may have seen a newer definition than this node's replica had a moment ago.
 		wasUsed := x.used.Swap(false) && !x.status.Load().Failed
 		x.obsolete.Store(!defined[x])
@@ -118,6 +126,11 @@ func (s *Service) reconcile(p *partition.Partition) error {
 		}
 	}
 	return nil
+}
+
+func (x *localIndex) isBeingRestored() bool {
+	status := x.status.Load()
+	return x.isRestored && !status.isEstablished && status.state() == wire.IndexBuilding
 }
 
 // retireSparse makes open start again with each index whose memory is mostly unused after deletions.
@@ -152,8 +165,13 @@ func (s *Service) openAll(p *partition.Partition) (all []*localIndex, err error)
 			return nil, err
 		}
 		for i := range set {
-			if x, err := s.open(db, &set[i]); err == nil { // a search reports the error
-				all = append(all, x)
+			x, err := s.open(db, &set[i])
+			if err != nil {
+				continue // a search reports the error
+			}
+			all = append(all, x)
+			if oldArgs := s.unprovenAtStart[x.digest]; oldArgs > 0 && !s.hasStarted.Load() {
+				_, _ = s.open(db, &definitions.Index{Name: set[i].Name, Args: x.args[:oldArgs]})
 			}
 		}
 	}

@@ -9,6 +9,7 @@
 //	USERS         which users file the node had at its last start or reload (package auth)
 //	STARTS        this node's starts, and how far it has seen its peers get (peers.Starts)
 //	JOINING       whether a node that has joined is still waiting for its replicas
+//	INDEXES       the search indexes that have never been complete here, if there were any
 //	HALTED        the groups whose replicas have halted, if there are any ([Dir.MarkHalted])
 //	POWER         with a weak fsync policy: whether the log may have an unsynced end, and the last power cut
 //	OPERATOR      the password of the user node-operator, new at each start

@@ -11,6 +11,8 @@ const (
 	StartsFile = "STARTS"
 	// JoiningFile holds true from the first start of a node that joins until it has its replicas.
 	JoiningFile = "JOINING"
+	// IndexesFile lists the search indexes that have never been complete on this node.
+	IndexesFile = "INDEXES"
 	// PowerFile lets a node with a weak fsync policy recognize a power cut.
 	PowerFile   = "POWER"
 	haltedFile  = "HALTED"

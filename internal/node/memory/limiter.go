@@ -178,15 +178,15 @@ func (l *Limiter) fits(bytes int64) bool {
 	case bytes > l.Usage.Budget().Room(): // eviction would come too late
 	case l.Usage.Data()+bytes <= Ceiling(l.Usage):
 		return true
-	case l.Evictor.enabled() && bytes <= limit/4*3 && l.evictable() >= l.Usage.Data()+bytes-limit:
+	case l.Evictor.enabled() && bytes <= limit/4*3 && l.Evictable() >= l.Usage.Data()+bytes-limit:
 		return true
 	}
 	l.Refused.Add(1)
 	return false
 }
 
-// evictable estimates the bytes that the eviction policy allows to delete.
-func (l *Limiter) evictable() (bytes int64) {
+// Evictable estimates the bytes that the eviction policy allows to delete.
+func (l *Limiter) Evictable() (bytes int64) {
 	policy := l.Evictor.policy.Load()
 	if policy == nil {
 		return 0

@@ -63,6 +63,7 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 	a.child.SetFork(a.Fork)
 	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
+	a.parent.Table.AnnounceSplit(a.child.Number)
 	// As during a leader transfer, requests wait for the election instead of failing.
 	a.child.Raft().BeginTransfer(s.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
 	start := raftgroup.RaftConfig{Hard: a.hard, Parent: partition.GroupID(a.parent.Number), Campaign: a.parent.Leads()}

@@ -118,7 +118,7 @@ func viablePrefix(text string, word []rune, edits int, row []int) int {
 func (x *Index) Tags(f *schema.Field, scope *Scope) (tags []string) {
 	s := x.newSearch(nil, scope)
 	x.columns[f.Number].tags.sorted.Scan(func(tag string, id uint32) bool {
-		isInScope := s.Slots == nil || !s.inScope(s.union([]uint32{id}, nil)).IsEmpty()
+		isInScope := (s.Slots == nil && s.outdated == nil) || !s.inScope(s.union([]uint32{id}, nil)).IsEmpty()
 		if isInScope && s.Hold(termBytes+len(tag)) {
 			tags = append(tags, tag)
 		}

@@ -172,6 +172,21 @@ func (x *Index) Keys(slots func(slot int) bool) []string {
 	return keys
 }
 
+// Scan returns up to n keys, and the cursor for the next call. A scan starts and ends with the cursor 0. It finds
+// every document that is indexed during the whole scan.
+func (x *Index) Scan(cursor, n int) (keys []string, next int) {
+	docs := x.all.Iterator()
+	docs.AdvanceIfNeeded(uint32(cursor))
+	for docs.HasNext() {
+		doc := docs.Next()
+		if len(keys) == n {
+			return keys, int(doc)
+		}
+		keys = append(keys, x.docs.items[doc].key)
+	}
+	return keys, 0
+}
+
 // Has reports whether a key is indexed. A document that is left out is not.
 func (x *Index) Has(key string) bool {
 	_, found := x.ids[key]

@@ -17,18 +17,33 @@ import (
 // return one that belongs to the index. After an error their results are meaningless.
 type search struct {
 	*Scope
-	x     *Index
-	query *query.Query
+	x        *Index
+	query    *query.Query
+	outdated *roaring.Bitmap // the documents of Scope.Outdated, or nil
 
 	expanded  map[*query.Node][]uint32      // the terms of patterns and fuzzy words
 	distances map[string]map[uint32]float64 // by name and document
 }
 
 func (x *Index) newSearch(q *query.Query, scope *Scope) search {
-	return search{
+	s := search{
 		Scope: scope, x: x, query: q,
 		expanded: map[*query.Node][]uint32{}, distances: map[string]map[uint32]float64{},
 	}
+	if scope.Outdated != nil {
+		s.outdated = x.docsOf(scope.Outdated)
+	}
+	return s
+}
+
+func (x *Index) docsOf(keys []string) *roaring.Bitmap {
+	docs := roaring.New()
+	for _, key := range keys {
+		if doc, found := x.ids[key]; found {
+			docs.Add(doc)
+		}
+	}
+	return docs
 }
 
 // stepsPerWork is the number of steps of a tight loop that count as one unit of work.
@@ -42,22 +57,25 @@ func (x *Index) Match(q *query.Query, scope *Scope) (*Matches, error) {
 	m := &Matches{search: x.newSearch(q, scope)}
 	candidates := x.all
 	if q.InKeys != nil {
-		candidates = roaring.New()
-		for _, key := range q.InKeys {
-			if doc, found := x.ids[key]; found {
-				candidates.Add(doc)
-			}
-		}
+		candidates = x.docsOf(q.InKeys)
 	}
-	m.set = m.inScope(m.match(q.Root, candidates))
+	m.set = m.inScope(m.match(q.Root, m.withoutOutdated(candidates)))
 	if q.KNN != nil && m.Err == nil {
 		m.set = m.matchVector(q.KNN, m.set)
 	}
 	return m, m.Flush()
 }
 
-// inScope returns those of docs that are in the slots of the search.
+func (s *search) withoutOutdated(docs *roaring.Bitmap) *roaring.Bitmap {
+	if s.outdated == nil {
+		return docs
+	}
+	return roaring.AndNot(docs, s.outdated)
+}
+
+// inScope returns those of docs that are in the slots of the search, and not outdated.
 func (s *search) inScope(docs *roaring.Bitmap) *roaring.Bitmap {
+	docs = s.withoutOutdated(docs)
 	if s.Slots == nil {
 		return docs
 	}

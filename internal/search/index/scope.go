@@ -7,6 +7,7 @@ import "github.com/prakashpandey/vegadb/internal/protocol/resp"
 type Scope struct {
 	Meter
 	Slots      func(slot int) bool // the hash slots to search; nil: all
+	Outdated   []string            // keys in those slots to leave out; scores then need Statistics
 	Statistics *Statistics         // of the whole cluster, for scores; nil: those of this index
 
 	// Load calls use with the document that the index has seen under a key, or else sets Err.

@@ -19,6 +19,10 @@ type Statistics struct {
 func (x *Index) Statistics(q *query.Query, scope *Scope) ([]byte, error) {
 	s := x.newSearch(q, scope)
 	statistics := Statistics{x.totalsOf(s.Slots), map[string]int{}}
+	for _, doc := range x.docsOf(s.Outdated).ToArray() {
+		statistics.Documents--
+		statistics.Length -= x.docs.items[doc].length
+	}
 	var collect func(n *query.Node)
 	collect = func(n *query.Node) {
 		s.eachScoredTerm(n, func(name string, terms []uint32) {

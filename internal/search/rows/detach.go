@@ -78,11 +78,12 @@ func (e *execution) indexedText(f *schema.Field) (string, bool) {
 }
 
 // FieldsNeeded returns how many of the schema's first fields an index must have to run the request.
-func (r *Request) FieldsNeeded() (count int) {
+// With lacksNoText, no document has a value in the TEXT fields that the index lacks.
+func (r *Request) FieldsNeeded(lacksNoText bool) (count int) {
 	switch r.command {
 	case Hybrid:
 		sides := r.sides()
-		return max(sides[0].FieldsNeeded(), sides[1].FieldsNeeded())
+		return max(sides[0].FieldsNeeded(lacksNoText), sides[1].FieldsNeeded(lacksNoText))
 	case TagValues:
 		return r.tags.Number + 1
 	}
@@ -93,7 +94,11 @@ func (r *Request) FieldsNeeded() (count int) {
 	}
 	var visit func(*query.Node)
 	visit = func(n *query.Node) {
-		need(n.Fields...)
+		if lacksNoText && len(n.Fields) > 1 { // only words have several fields
+			need(n.Fields[0])
+		} else {
+			need(n.Fields...)
+		}
 		for _, child := range n.Children {
 			visit(child)
 		}

@@ -15,6 +15,12 @@ type Result struct {
 	rows  []row
 }
 
+// Add adds the result of the same request for other documents.
+func (r *Result) Add(other *Result) {
+	r.total += other.total
+	r.rows = append(r.rows, other.rows...)
+}
+
 // row is a document or a group.
 type row struct {
 	key    string  // of the document, or the encoded properties of the group

@@ -51,6 +51,8 @@ type TrackOptions struct {
 	MaxBytes int64
 	// Wake receives a signal, without blocking, when the tracker notes a key or breaks. It may be nil.
 	Wake chan<- struct{}
+	// OnSplit gets the argument of Table.AnnounceSplit, with all stripes locked. It may be nil.
+	OnSplit func(child int)
 }
 
 // notedKeyBytes is the approximate size of an entry in Tracker.changed, without the bytes of its key.
@@ -66,13 +68,31 @@ func (t *Table) Track(o TrackOptions) *Tracker {
 	return k
 }
 
-// Fork returns a second tracker that keeps showing the last cut, even after k is cut again. That cut must pin.
-// Fork counts as a Read of k. The caller must stop the result.
-func (k *Tracker) Fork(wanted func(key []byte) bool) *Tracker {
+// AnnounceSplit tells the trackers that some keys have moved to the table of a new partition, which has not been
+// written since.
+func (t *Table) AnnounceSplit(child int) {
+	t.LockAll()
+	defer t.UnlockAll()
+	for _, k := range t.trackers {
+		if k.OnSplit != nil {
+			k.OnSplit(child)
+		}
+	}
+}
+
+// Sibling starts a second tracker of the same keys, which notifies nobody. The caller must stop it.
+func (k *Tracker) Sibling(wanted func(key []byte) bool) *Tracker {
 	options := k.TrackOptions
 	options.Wanted = wanted
 	options.Wake = nil
-	fork := k.table.Track(options)
+	options.OnSplit = nil
+	return k.table.Track(options)
+}
+
+// Fork returns a Sibling that keeps showing the last cut, even after k is cut again. That cut must pin.
+// Fork counts as a Read of k.
+func (k *Tracker) Fork(wanted func(key []byte) bool) *Tracker {
+	fork := k.Sibling(wanted)
 	Cut(true, fork)
 	for i := range k.changed {
 		stripe := &k.table.stripes[i]
@@ -116,6 +136,17 @@ func (k *Tracker) Broken() bool { return k.broken.Load() }
 
 // Pending returns the number of keys that have been noted since the last cut.
 func (k *Tracker) Pending() int { return int(k.pending.Load()) }
+
+// Noted returns the keys that have been noted since the last cut. It counts as a Read.
+func (k *Tracker) Noted() (keys []string) {
+	for i := range k.changed {
+		stripe := &k.table.stripes[i]
+		stripe.Lock()
+		keys = slices.AppendSeq(keys, maps.Keys(k.changed[i]))
+		stripe.Unlock()
+	}
+	return keys
+}
 
 // Bytes returns the memory that counts against MaxBytes.
 func (k *Tracker) Bytes() int64 { return k.bytes.Load() }

@@ -1,0 +1,141 @@
+package search
+
+import (
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/rows"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// The index cannot change while a slow query finds and scores its matches. Another search overtakes that query: it
+// makes a cut of its own, and indexes the changed documents separately. The results of the two indexes are then
+// merged like those of two nodes.
+
+const (
+	// slowRead is the time after which a query that holds the index may be overtaken.
+	slowRead = 20 * time.Millisecond
+	// verySlowRead applies instead if a steady stream of slow queries could otherwise stop the upkeep of the index.
+	verySlowRead = 500 * time.Millisecond
+	// Each search builds its own delta, so beyond these limits it waits for the index instead.
+	maxDeltaKeys  = 1024
+	maxDeltaBytes = 4 << 20
+)
+
+// delta has the documents that have changed between the cut of the index and that of a search.
+type delta struct {
+	keys  []string // including the deleted ones
+	index *index.Index
+}
+
+// spendAtCut implements index.Meter.Spend. It notices when the query becomes slow.
+func (r *round) spendAtCut(work int) error {
+	if r.holdsIndex && !r.isSlow && time.Now().After(r.slowAt) {
+		r.isSlow = true
+		r.index.slowReaders.Add(1)
+		timeutil.Signal(r.index.readerLeft)
+	}
+	return r.spend(work)
+}
+
+// slowAfter returns the time after which a query that starts now counts as slow.
+func (x *localIndex) slowAfter() time.Duration {
+	if x.hasSlowReader() || x.hasOwnWork() {
+		return verySlowRead
+	}
+	return slowRead
+}
+
+func (x *localIndex) hasSlowReader() bool { return x.slowReaders.Load() > 0 }
+
+// canOvertake reports whether a search should read the index as it is, together with a delta.
+func (x *localIndex) canOvertake(b *barrier) bool {
+	return b.mayOvertake && x.hasSlowReader() && !x.isBehind(false) && x.followsAll(b)
+}
+
+// overtake makes the cut and the delta of a round that holds an outdated index. It reports whether it has succeeded.
+func (r *round) overtake() bool {
+	x := r.index
+	r.useOwnTrackers((*store.Tracker).Sibling)
+	r.tables.cutTrackers()
+	var changed []string
+	for number, now := range r.barrier.times {
+		shared := x.replicas[number]
+		if len(changed)+shared.tracker.Pending() > maxDeltaKeys || shared.wasAhead(now) {
+			return false
+		}
+		r.tables.replicas[number].markAtCut = shared.mark.Load()
+		changed = append(changed, shared.tracker.Noted()...)
+		changed = append(changed, shared.deadlines.firstDue(now, maxDeltaKeys+1)...)
+	}
+	if len(changed) > maxDeltaKeys || !x.followsAll(r.barrier) {
+		return false
+	}
+	d := &delta{index: index.New(x.schema)}
+	var charged int64
+	for _, storedKey := range changed {
+		stored := []byte(storedKey)
+		owner, slot := r.tables.ownerOf(stored)
+		if owner.tracker == nil {
+			continue // a split has moved the key to a partition that another node searches
+		}
+		_, key := database.Split(stored)
+		d.keys = append(d.keys, string(key))
+		fits := true
+		r.tables.readDocument(owner, stored, r.timeOf(owner), func(document index.Document) {
+			fits = d.index.Set(string(key), slot, document, maxDeltaBytes-charged)
+		})
+		grown := max(d.index.Bytes()-charged, 0)
+		charged += grown
+		if !fits || charged >= maxDeltaBytes || r.charge(int(grown)) != nil {
+			return false
+		}
+	}
+	r.delta = d
+	r.Outdated = d.keys
+	return true
+}
+
+// localStatistics returns the statistics of the index and the delta. The caller checks r.Err.
+func (r *round) localStatistics() *index.Statistics {
+	sum := new(index.Statistics)
+	add := func(x *index.Index) {
+		encoded, _ := x.Statistics(r.request.Query, &r.Scope)
+		sum.Merge(&varint.Reader{Unread: encoded})
+	}
+	add(r.index.index)
+	r.inDelta(add)
+	return sum
+}
+
+// inDelta calls use with the index of the delta, if there is one.
+func (r *round) inDelta(use func(*index.Index)) {
+	if r.delta != nil {
+		r.Outdated = nil
+		use(r.delta.index)
+		r.Outdated = r.delta.keys
+	}
+}
+
+// localRows runs the request on the index and the delta.
+func (r *round) localRows() (*rows.Result, error) {
+	request := r.localRequest()
+	if r.delta != nil && r.Statistics == nil && r.action == actionRows && request.NeedsStatistics() {
+		r.Statistics = r.localStatistics()
+	}
+	r.Yield = r.yield
+	result, err := request.Run(r.index.index, &r.Scope)
+	r.Yield = nil
+	if err != nil {
+		return nil, err
+	}
+	r.inDelta(func(x *index.Index) {
+		if changed, err := request.Run(x, &r.Scope); err == nil {
+			result.Add(changed)
+		}
+	})
+	return result, r.Err
+}

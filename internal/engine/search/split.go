@@ -1,0 +1,53 @@
+package search
+
+import (
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// A split changes no document. So the index needs no scan of the new partition, if it has followed the parent up to
+// the split, and the child from then on.
+
+// trackChild starts to follow a new partition before its first write. It runs on the Raft loop, without the locks of
+// the index.
+func (x *localIndex) trackChild(parent *replica, number int) {
+	// If the node has heard of the split before its replica got there, the parent's tracker has ignored the moved keys.
+	isNext := x.data.Slots.Load().Len() == number
+	if !isNext || !parent.isScanned.Load() || parent.child.Load() != nil {
+		return
+	}
+	child := &replica{Partition: x.data.Partitions[number]}
+	child.tracker = child.Table.Track(x.trackOptions(child))
+	parent.child.Store(child)
+}
+
+// inherit returns the state of a partition that is new to the index. It has no tracker if it needs a scan.
+func (x *localIndex) inherit(p *partition.Partition) *replica {
+	for _, parent := range x.replicas {
+		child := parent.child.Load()
+		if child == nil || child.Partition != p {
+			continue
+		}
+		parent.child.Store(nil)
+		x.backlog = append(x.backlog, store.Cut(false, parent.tracker)...) // some of these keys have moved
+		x.pinned = false
+		grant, err := x.data.Leadership.BeginRead(p, wire.Local, 0, nil)
+		if err != nil || !x.follows(parent) {
+			child.stop()
+			break
+		}
+		child.grant = grant
+		child.now = parent.now
+		child.mark.CompareAndSwap(0, p.Raft().Visible())
+		child.isScanned.Store(true)
+		for key, at := range parent.deadlines.byKey {
+			if x.slots.Of([]byte(key)) == p.Number {
+				parent.deadlines.set(key, 0)
+				child.deadlines.set(key, at)
+			}
+		}
+		return child
+	}
+	return &replica{Partition: p}
+}
