@@ -184,7 +184,8 @@ func (x *localIndex) lackMemory() {
 		x.allowance = x.bytes() + x.data.Limiter.Evictable()/4
 		return
 	}
-	awaitsEviction := usage.Over() && canEvict && (x.wasAdmitted() || x.deservesEviction())
+	isOver := x.roomBelow(usage.Limit()) < 0 // unlike usage.Over, this includes the current step
+	awaitsEviction := isOver && canEvict && (x.wasAdmitted() || x.deservesEviction())
 	awaitsCollector := x.mayHaveFitted() && usage.Budget().Room() < 0 && time.Since(x.advancedAt) < firstRetry
 	if awaitsEviction || awaitsCollector {
 		x.obstacle = x.buildingError()
