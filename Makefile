@@ -234,6 +234,11 @@ programs: ## real programs that people run on Redis, on one node, on a cluster, 
 	$(if $(ARGS),,$(GO) -C test/programs test -count=1 -v . -tools $(PROGRAMS))
 	$(if $(ARGS),,$(MAKE) test-goredis ONLY=RediSearch)
 	$(if $(ARGS),,$(MAKE) programs-backlog)
+	$(if $(ARGS),,$(MAKE) programs-sentinel)
+
+.PHONY: programs-sentinel
+programs-sentinel: ## the Sentinel clients of six libraries write during leader transfers, an orderly stop, a kill and a freeze
+	$(MAKE) programs ARGS="--sentinel $(ARGS)"
 
 .PHONY: programs-backlog
 programs-backlog: $(REDIS)/bin/redis-server ## five job queues with 200,000 jobs each run their bulk operations on Redis, one node and three (ARGS="--backlog 5000 rq")

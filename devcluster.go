@@ -103,7 +103,8 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 		cfg.RedisClusterAddr = config.RedisClusterAuto
 	}
 	if i > 0 {
-		cfg.UnixSocket = "" // that of the first node has all data
+		cfg.SentinelAddr = "" // only one node can listen there
+		cfg.UnixSocket = ""   // that of the first node has all data
 	}
 	for j, other := range c.Nodes() {
 		if other != nil && j != i {

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
@@ -64,6 +65,7 @@ type Node struct {
 	users    *auth.Manager
 
 	redisClusterAddr string // "": that port is closed
+	sentinelAddr     string // likewise
 
 	ready       chan struct{} // closed when the node can serve data
 	loaded      chan struct{} // closed when loading has ended, successfully or not
@@ -143,7 +145,9 @@ func (n *Node) open() error {
 	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	var confirmNodes func(context.Context, uint64) (unconfirmed, stopped []string)
+	var sentinel nodeapi.Sentinel
 	if n.node.Clustered() {
+		sentinel = n.node.Sentinel()
 		confirmNodes = n.node.Network().Trust.Confirm
 		n.proxy = n.newProxy(n.node.PartitionSet().ClusterVersion())
 	}
@@ -157,6 +161,7 @@ func (n *Node) open() error {
 		Budget:          n.cfg.Budget,
 		UserManager:     n.users,
 		ConfirmNodes:    confirmNodes,
+		Sentinel:        sentinel,
 		Removal:         n.removal,
 		ProofAge:        n.node.Status().ProofAge,
 		Shutdown:        n.cfg.OnShutdown,
@@ -170,7 +175,7 @@ func (n *Node) open() error {
 	if err != nil {
 		return errors.Join(err, n.node.Close())
 	}
-	if err := errors.Join(n.startRedisCluster(), n.startUnixSocket()); err != nil {
+	if err := errors.Join(n.startRedisCluster(), n.startDiscovery(), n.startUnixSocket()); err != nil {
 		return errors.Join(err, n.server.Stop(context.Background()), n.node.Close())
 	}
 	if n.adminLn != nil {
@@ -226,6 +231,7 @@ func (n *Node) load(ctx context.Context) {
 	began := time.Now()
 	if network := n.node.Network(); network != nil {
 		network.Advertise(n.advertised(), n.advertisedRedisCluster(), n.AdminAddr())
+		network.AdvertiseSentinel(n.advertisedPort(n.sentinelAddr))
 	}
 	n.loadErr = n.node.Load(ctx)
 	if n.loadErr != nil {

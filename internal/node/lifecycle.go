@@ -48,6 +48,7 @@ func (n *Node) Load(ctx context.Context) error {
 	}
 	if n.Clustered() {
 		n.spawn(n.status.AwaitReplicas)
+		n.spawn(n.sentinel.Run)
 	}
 	if n.dir != nil {
 		n.spawn(n.snapshots.Run)

@@ -77,6 +77,7 @@ type Node struct {
 	network      *peers.Network
 	gossip       *peers.Gossip
 	member       *members.Member
+	sentinel     *members.Sentinel
 	controller   *members.Controller
 	supervisor   *replicas.Supervisor
 	mover        *replicas.Mover
@@ -119,6 +120,9 @@ func (n *Node) Catalog() catalog.Catalog { return n.catalog }
 
 // TopologyCache returns the component that reports the members and leaders to clients.
 func (n *Node) TopologyCache() *members.TopologyCache { return n.topology }
+
+// Sentinel returns the part that chooses the master for Sentinel clients; nil without Options.Cluster.
+func (n *Node) Sentinel() *members.Sentinel { return n.sentinel }
 
 // Network returns the connections to other nodes; nil without Options.Cluster.
 func (n *Node) Network() *peers.Network { return n.network }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -32,22 +33,18 @@ type Server struct {
 	redis  *redis.Service
 	native *native.Service
 
-	driver        netloop.Driver // of the client port
-	clusterDriver netloop.Driver // of the Redis Cluster port; nil: none
-	unixDriver    netloop.Driver // of the Unix socket; nil: none
-	unixSocket    *net.UnixListener
-	nodes         *netloop.Streams // of connections from other nodes and from this process
-	stopOnce      sync.Once
+	driver       netloop.Driver   // of the client port
+	otherDrivers []netloop.Driver // of the other ports, and of the Unix socket
+	unixSocket   *net.UnixListener
+	nodes        *netloop.Streams // of connections from other nodes and from this process
+	stopOnce     sync.Once
 }
 
 // New returns a server. Start opens it.
 func New(o Options) *Server {
 	shared := session.NewShared(o, redis.Version)
 	s := &Server{Shared: shared, redis: redis.NewService(shared)}
-	s.native = native.NewService(shared, s.redis, func() {
-		s.redis.AnnounceMaster()
-		s.redis.FollowEventsSetting()
-	})
+	s.native = native.NewService(shared, s.redis, s.redis.FollowEventsSetting)
 	shared.DescribeClient = redis.DescribeClient
 	shared.NewRESP = s.redis.NewFrontEnd
 	shared.NewNative = s.native.NewFrontEnd
@@ -85,6 +82,9 @@ func (s *Server) Start(addr string) error {
 	if s.HasProxy() {
 		s.Background.Go(s.redis.CloseWaitingClients)
 	}
+	if s.Sentinel != nil {
+		s.Background.Go(s.redis.PublishSentinelEvents)
+	}
 	if !s.HasNode() {
 		s.Background.Go(s.redis.PollNodes)
 	}
@@ -93,10 +93,19 @@ func (s *Server) Start(addr string) error {
 
 // StartRedisCluster opens the Redis Cluster port, and returns its address. To be called after Start.
 func (s *Server) StartRedisCluster(addr string) (netip.AddrPort, error) {
-	driver := netloop.New(s.DriverOptions(session.RedisClusterPort), s.Live.Current().IOThreads)
+	return s.startPort(session.RedisClusterPort, addr, s.Live.Current().IOThreads)
+}
+
+// StartDiscovery opens the port of sentinel-addr, and returns its address. To be called after Start.
+func (s *Server) StartDiscovery(addr string) (netip.AddrPort, error) {
+	return s.startPort(session.DiscoveryPort, addr, 1)
+}
+
+func (s *Server) startPort(port session.Port, addr string, threads int) (netip.AddrPort, error) {
+	driver := netloop.New(s.DriverOptions(port), threads)
 	bound, err := driver.Start(addr)
 	if err == nil {
-		s.clusterDriver = driver
+		s.otherDrivers = append(s.otherDrivers, driver)
 	}
 	return bound, err
 }
@@ -114,7 +123,7 @@ func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 	if err := driver.StartUnix(ln); err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	s.unixDriver = driver
+	s.otherDrivers = append(s.otherDrivers, driver)
 	s.unixSocket = ln
 	return nil
 }
@@ -126,6 +135,10 @@ func (s *Server) Addr() netip.AddrPort { return *s.Shared.Addr.Load() }
 // connection, until ctx ends.
 func (s *Server) Stop(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
+		var nameSuccessor func()
+		if s.Sentinel != nil {
+			nameSuccessor = s.Sentinel.Resign(ctx)
+		}
 		s.Sessions.Close()
 		if s.Engine != nil {
 			s.Engine.Drain()
@@ -135,25 +148,51 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		}
 		timeout := time.AfterFunc(netloop.StopTimeout, s.Cancel)
 		defer timeout.Stop()
-		if s.clusterDriver != nil {
-			err = s.clusterDriver.Stop(ctx)
+		var handover sync.WaitGroup
+		if nameSuccessor != nil {
+			handover.Go(func() {
+				s.awaitLastReply(ctx)
+				nameSuccessor()
+			})
 		}
-		if s.unixDriver != nil {
-			err = errors.Join(err, s.unixDriver.Stop(ctx))
-			s.unixSocket.Close() // removes the file; some drivers have closed it already
-		}
-		err = errors.Join(err, s.driver.Stop(ctx), s.nodes.Stop(ctx))
+		err = errors.Join(s.stopPorts(ctx), s.nodes.Stop(ctx))
+		handover.Wait()
 		if n := s.InFlight.Load(); n > 0 && err != nil {
 			s.Logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
 		}
 		s.Cancel()
 		s.Background.Wait()
 		s.Hub.Close()
+		s.DiscoveryHub.Close()
 		if s.Engine != nil {
 			s.Engine.Close()
 		}
 	})
 	return err
+}
+
+// stopPorts stops the drivers of all listeners at the same time.
+func (s *Server) stopPorts(ctx context.Context) error {
+	errs := make([]error, len(s.otherDrivers))
+	var stopping sync.WaitGroup
+	for i, driver := range s.otherDrivers {
+		stopping.Go(func() { errs[i] = driver.Stop(ctx) })
+	}
+	err := s.driver.Stop(ctx)
+	stopping.Wait()
+	if s.unixSocket != nil {
+		s.unixSocket.Close() // removes the file; some drivers have closed it already
+	}
+	return errors.Join(err, errors.Join(errs...))
+}
+
+// awaitLastReply waits until a stopping server has answered its clients, and they have had time to read the
+// replies. go-redis drops unread replies when it learns of another master, and repeats their commands.
+func (s *Server) awaitLastReply(ctx context.Context) {
+	const timeToRead = 200 * time.Millisecond
+	for len(s.Clients()) > 0 && timeutil.Sleep(ctx, 10*time.Millisecond) {
+	}
+	timeutil.Sleep(ctx, timeToRead)
 }
 
 // ServeNode serves a connection on which another node, or this one, forwards requests of its

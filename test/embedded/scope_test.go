@@ -164,7 +164,7 @@ var provenElsewhere = map[string]string{
 	"client|pause": "TestClientPause_StopsWritesAtEveryNodeAndRouter", "client|unpause": "the same",
 	"script|kill": "TestScriptKill_WorksAtAnyPort", "function|kill": "the same",
 	"publish": "pubsub_test.go", "spublish": "the same", "function|restore": "functions_test.go",
-	"acl|load": "users_test.go", "sentinel|failover": "sentinel_test.go", "sync": "test/tools/lead_test.go",
+	"acl|load": "users_test.go", "sentinel|failover": "sentinel_master_test.go", "sync": "test/tools/lead_test.go",
 	"ft.alter": "search_definitions_test.go", "ft.drop": "the same",
 	"ft.aliasadd": "the same", "ft.aliasupdate": "the same", "ft.aliasdel": "the same",
 	"config|rewrite": "TestBroadcast_NamesAServerThatItCannotReach",
@@ -288,8 +288,8 @@ var exampleArguments = map[string]string{
 	"ft.cursor":       "READ a 1",
 	"cluster|keyslot": "k", "cluster|replicas": "a", "cluster|slaves": "a", "cluster|countkeysinslot": "1",
 	"cluster|getkeysinslot": "1 1", "cluster|slot-stats": "SLOTSRANGE 0 1",
-	"sentinel|master": "other", "sentinel|get-master-addr-by-name": "other", "sentinel|replicas": "mymaster",
-	"sentinel|slaves": "mymaster", "sentinel|sentinels": "other", "sentinel|ckquorum": "other",
+	"sentinel|master": "other", "sentinel|get-master-addr-by-name": "other", "sentinel|replicas": "other",
+	"sentinel|slaves": "other", "sentinel|sentinels": "other", "sentinel|ckquorum": "other",
 	"sentinel|failover": "other",
 }
 

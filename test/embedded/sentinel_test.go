@@ -45,10 +45,7 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 		if _, err := messages.Receive(ctx); err != nil {
 			t.Fatal(err)
 		}
-		others, err := s.Sentinels(ctx, "mymaster").Result()
-		if err != nil || len(others) != 2 {
-			t.Errorf("sentinel %s knows %v, %v", addr, others, err)
-		}
+		suite.Eventually(t, addr+" knows the others", func() bool { return len(s.Sentinels(ctx, "mymaster").Val()) == 2 })
 		sentinels = append(sentinels, s)
 		subscriptions = append(subscriptions, messages)
 	}
@@ -96,22 +93,4 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 			t.Fatalf("after the master has stopped: %q, %v", value, err)
 		}
 	}
-}
-
-func TestSentinel_FailoverChangesTheMaster(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 1)
-		sentinel := redis.NewSentinelClient(&redis.Options{Dialer: bubble.Dialer(t), Addr: cluster.Addrs()[0], ReadTimeout: time.Minute})
-		defer sentinel.Close()
-		master := func() string { return strings.Join(sentinel.GetMasterAddrByName(t.Context(), "mymaster").Val(), ":") }
-		before := master()
-		suite.EventuallySucceeds(t, func() error { return sentinel.Failover(t.Context(), "mymaster").Err() })
-		suite.EventuallySucceeds(t, func() error {
-			if master() == before {
-				return fmt.Errorf("%s is still the master", before)
-			}
-			return nil
-		})
-	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,15 +20,12 @@ func backlogPrograms(o options) (programs []program, err error) {
 	if err != nil {
 		return nil, err
 	}
-	script := func(file string) []string {
-		return append(interpreters(o.tools)[filepath.Dir(file)], filepath.Join(o.tools, file))
-	}
 	for _, p := range []program{
 		{Name: "asynq", command: []string{self, goBacklog}},
-		{Name: "bullmq", command: script("node/bullmq-backlog.mjs")},
-		{Name: "celery", command: script("python/celery-backlog.py")},
-		{Name: "rq", command: script("python/rq-backlog.py")},
-		{Name: "sidekiq", command: script("ruby/sidekiq-backlog.rb")},
+		{Name: "bullmq", command: o.script("node/bullmq-backlog.mjs")},
+		{Name: "celery", command: o.script("python/celery-backlog.py")},
+		{Name: "rq", command: o.script("python/rq-backlog.py")},
+		{Name: "sidekiq", command: o.script("ruby/sidekiq-backlog.rb")},
 	} {
 		if len(o.names) == 0 || slices.Contains(o.names, p.Name) {
 			p.command = append(p.command, strconv.Itoa(o.backlog))

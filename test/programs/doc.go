@@ -35,6 +35,9 @@
 // make programs-backlog, a part of make programs, gives five queues 200,000 jobs of 1.5 kB each, on Redis,
 // one node and three. Each library then runs its own bulk operations while its workers are active.
 //
+// make programs-sentinel, another part, runs the Sentinel clients of six libraries through leader transfers, an
+// orderly stop, a kill and a freeze. All must resume and lose nothing, and the first two must repeat no write.
+//
 // make programs also runs the test in growth_test.go: clients keep their connections to one node while
 // it grows to five. make programs ARGS="--growth --rate 5s" compares BullMQ's rate on a default
 // cluster, also after growth, with that on one partition.

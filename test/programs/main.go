@@ -23,6 +23,10 @@ func main() {
 		children[os.Args[1]](os.Args[2], os.Getenv("REDIS_HOST")+":"+os.Getenv("REDIS_PORT"))
 		return
 	}
+	if len(os.Args) > 4 && os.Args[1] == goSentinel {
+		golang.SentinelWriter(os.Args[2], os.Args[3], os.Args[4:])
+		return
+	}
 	var o options
 	flag.StringVar(&o.tools, "tools", "../../dist/programs", "folder into which install.sh has installed the libraries")
 	flag.StringVar(&o.addr, "addr", "",
@@ -39,6 +43,7 @@ func main() {
 	flag.BoolVar(&o.growth, "growth", false,
 		"with --rate: compare the rates of bullmq on clusters that grow, instead of the programs")
 	flag.IntVar(&o.backlog, "backlog", 0, "run the bulk operations of queues with so many jobs, instead of the programs")
+	flag.BoolVar(&o.sentinel, "sentinel", false, "run Sentinel clients through failovers, instead of the programs")
 	flag.StringVar(&o.redis, "redis", "", "with --failover or --backlog: a redis-server, to do the same with")
 	flag.Parse()
 	o.names = flag.Args()
@@ -60,6 +65,7 @@ type options struct {
 	limit             time.Duration
 	nodes, partitions int
 	kill, growth      bool
+	sentinel          bool
 	updateDocs        bool
 	names             []string // empty: all programs
 	failover          time.Duration
@@ -79,6 +85,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.backlog > 0 {
 		return withServers(ctx, o, func(servers ...*server) error { return runBacklogs(ctx, o, servers) })
+	}
+	if o.sentinel {
+		return runSentinelClients(ctx, o)
 	}
 	if o.growth {
 		return compareQueueRates(ctx, o)

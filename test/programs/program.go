@@ -76,6 +76,11 @@ func interpreters(tools string) map[string][]string {
 	return commands
 }
 
+// script returns the command that runs a file such as node/bullmq.mjs.
+func (o options) script(file string) []string {
+	return append(interpreters(o.tools)[filepath.Dir(file)], filepath.Join(o.tools, file))
+}
+
 var firstLine = regexp.MustCompile(`^(?:<\?php )?(?://|#) (\S+): (.+)\n`)
 
 func findScripts(tools string) ([]program, error) {

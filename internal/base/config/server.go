@@ -41,6 +41,7 @@ type Server struct {
 	// Cluster.
 	RedisClusterAddr  string // RedisClusterAuto, RedisClusterNone or host:port
 	ProxyTimeout      time.Duration
+	SentinelAddr      string // "": none
 	SentinelNames     string // comma-separated
 	PeerAddr          string // PeerAuto, PeerNone or host:port
 	AdvertiseAddr     string // "": the address on which the node listens

@@ -82,6 +82,13 @@ func listenSettings(c *Server) []*Setting {
 			value: stringValue{&c.SentinelNames, "name,…"},
 		},
 		{
+			Name: "sentinel-addr", Example: "0.0.0.0:26379",
+			Help: "address at which clients of Redis Sentinel find the master without a login; empty: no such port",
+			Detail: "It serves [addresses and events](redis-compatibility.md#sentinels-without-a-password), " +
+				"and no data. TLS is that of `addr`.",
+			value: stringValue{&c.SentinelAddr, "host:port"},
+		},
+		{
 			Name: "admin-addr", Example: "127.0.0.1:7001",
 			Help:   "address for HTTP: health, metrics, statistics; empty for none",
 			Detail: "The same rule as for `addr`. But `tls-client-ca` and `protected-mode` do not apply to this port.",

@@ -211,6 +211,9 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 	if c.RedisClusterAddr != RedisClusterAuto && c.RedisClusterAddr != RedisClusterNone {
 		err = cmp.Or(err, checkPort("redis-cluster-addr", c.RedisClusterAddr, publicData))
 	}
+	if c.SentinelAddr != "" {
+		err = cmp.Or(err, checkPort("sentinel-addr", c.SentinelAddr, true)) // it has no data
+	}
 	if c.AdminAddr != "" {
 		err = cmp.Or(err, checkPort("admin-addr", c.AdminAddr, publicAdmin))
 	}

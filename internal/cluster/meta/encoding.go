@@ -72,7 +72,8 @@ func (s *State) check() error {
 
 func (s *State) checkMembers() error {
 	for i, m := range s.Members {
-		longestAddress := max(len(m.Addr), len(m.PeerAddr), len(m.AdminAddr), len(m.RedisClusterAddr))
+		longestAddress := max(len(m.Addr), len(m.PeerAddr), len(m.AdminAddr), len(m.RedisClusterAddr),
+			len(m.SentinelAddr))
 		switch {
 		case i > 0 && s.Members[i-1].ID.Compare(m.ID) >= 0:
 			return errors.New("the members are not in order")

@@ -25,6 +25,8 @@ type Describe struct {
 	Name string `json:"name,omitempty"`
 	// RedisClusterAddr is host:port for clients of Redis Cluster; "": that port is closed.
 	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
+	// SentinelAddr is host:port of the discovery port; "": none. It needs cluster version 3.
+	SentinelAddr string `json:"sentinel_addr,omitempty"`
 }
 
 func (d *Describe) check() error {
@@ -43,7 +45,7 @@ func (d *Describe) check() error {
 		optional    bool
 	}{
 		{"client", d.Addr, false}, {"peer", d.PeerAddr, false},
-		{"admin", d.AdminAddr, true}, {"Redis Cluster", d.RedisClusterAddr, true},
+		{"admin", d.AdminAddr, true}, {"Redis Cluster", d.RedisClusterAddr, true}, {"Sentinel", d.SentinelAddr, true},
 	} {
 		if omitted := a.optional && a.value == ""; !omitted && !validAddress(a.value) {
 			return fmt.Errorf("the %s address %.64q is not host:port", a.name, a.value)

@@ -212,7 +212,9 @@ func Bootstrap(cluster ring.NodeID, node Member, partitions, replicas int) *Stat
 	node.State = Active
 	node.DownSinceMs = 0
 	// These strings have not come in a command: see encodedState.
-	for _, text := range []*string{&node.Addr, &node.PeerAddr, &node.AdminAddr, &node.RedisClusterAddr, &node.Zone} {
+	for _, text := range []*string{
+		&node.Addr, &node.PeerAddr, &node.AdminAddr, &node.RedisClusterAddr, &node.SentinelAddr, &node.Zone,
+	} {
 		*text = strings.ToValidUTF8(*text, "?")
 	}
 	single := func() Placement {

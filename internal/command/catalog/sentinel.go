@@ -26,14 +26,14 @@ func sentinelCommands() []*command.Spec {
 				Summary: "Describes the server under one name.",
 			},
 			{
-				Name: "replicas", Like: "get-master-addr-by-name", Since: "5.0.0",
+				Name: "replicas", Like: "master", Since: "5.0.0",
 				Access:  command.AccessRead,
-				Summary: "Returns an empty list: clients use the master's address for reads, too.",
+				Summary: "Lists all nodes but the master.",
 			},
 			{
 				Name: "slaves", Like: "replicas", Since: "2.8.0",
 				Access:  command.AccessRead,
-				Summary: "Returns an empty list, like SENTINEL REPLICAS.",
+				Summary: "Lists all nodes but the master, like SENTINEL REPLICAS.",
 			},
 			{
 				Name: "sentinels", Like: "master",
@@ -48,7 +48,7 @@ func sentinelCommands() []*command.Spec {
 			{
 				Name: "failover", Like: "master", Flags: command.FlagAdmin,
 				Traits:  command.NeedsNode,
-				Summary: "Transfers the leadership of the first partition, so that clients get another address.",
+				Summary: "Makes another node the master.",
 			},
 			{
 				Name: "myid", Since: "6.2.0", Complexity: "O(1)",

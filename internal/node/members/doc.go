@@ -8,6 +8,7 @@
 //	Controller       on the leader of the meta group: marks nodes as down or up, and changes the placement, as
 //	                 meta.Plan proposes. Package replicas then moves the replicas
 //	TopologyCache    the nodes, replicas and leaders, for clients
+//	Sentinel         the node that clients of Redis Sentinel use as their master
 //
 // A node starts in this order:
 //
@@ -19,7 +20,7 @@
 //
 // # Goroutines and locks
 //
-// The node runs Member.Run and Controller.Run on one goroutine each. Both wait for the Raft loop and for the meta
+// The node runs each Run method on a goroutine of its own. They wait for the Raft loop and for the meta
 // group, so the loop must never wait for them. The transport's goroutines answer the calls.
 //
 //	TopologyCache.mu → peers.Leaders.mu

@@ -63,6 +63,8 @@ const (
 	MemoryStep    = 15 << StepShift
 	RepliesFull   = 1 << 8 // it has no memory for large stored replies
 	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold
+	// NotServing is Own.NotServing, from cluster version 3 on. In Own, this bit is a flag that is never sent.
+	NotServing = 1 << 10
 
 	// MemoryFlags are the flags that describe the memory.
 	MemoryFlags = OverMemory | Pressure | MemoryStep | RepliesFull

@@ -220,11 +220,22 @@ func (n *Network) Advertise(addr, redisClusterAddr, adminAddr string) {
 	n.self.AdminAddr = adminAddr
 }
 
+// JustLost reports whether the connection to a node has broken, in the seconds before that node counts as silent.
+func (n *Network) JustLost(node ring.NodeID) bool {
+	return n.states.inContact(node) && n.CannotConnect(node)
+}
+
+// AdvertiseSentinel is Advertise for the discovery port.
+func (n *Network) AdvertiseSentinel(addr string) { n.self.SentinelAddr = addr }
+
 // Describe returns this node's entry in the list of members. A member must have a peer address, so
 // a node without a peer port uses its address for clients.
 func (n *Network) Describe() meta.Describe {
 	d := n.self
 	d.PeerAddr = cmp.Or(d.PeerAddr, d.Addr)
+	if d.SentinelAddr != "" && metagroup.AgreedVersion(n.meta.View()) < clusterversion.V3 {
+		d.SentinelAddr = "" // older nodes refuse an unknown field
+	}
 	return d
 }
 

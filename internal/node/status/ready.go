@@ -78,8 +78,8 @@ func (c *Collector) Starting() bool {
 	return why == nil || *why != ""
 }
 
-// WhyNotReady returns why clients should not be sent to a node that has loaded its data, or "".
-func (c *Collector) WhyNotReady() string {
+// WhyNotServing returns why the requests of clients may fail at this node but not at others, or "".
+func (c *Collector) WhyNotServing() string {
 	k := c.Cluster
 	if why := c.Detached(); why != "" || k == nil || !c.Partitions.Clustered() {
 		return why
@@ -87,6 +87,15 @@ func (c *Collector) WhyNotReady() string {
 	if _, leader := k.Gossip.BrokenLinks(); !leader.IsZero() {
 		return fmt.Sprintf("this node cannot reach node %s, which leads a partition and which other nodes can reach",
 			k.Meta.NameOf(leader))
+	}
+	return ""
+}
+
+// WhyNotReady returns why clients should not be sent to a node that has loaded its data, or "".
+func (c *Collector) WhyNotReady() string {
+	k := c.Cluster
+	if why := c.WhyNotServing(); why != "" || k == nil || !c.Partitions.Clustered() {
+		return why
 	}
 	if why := k.lacks.Load(); why != nil {
 		return *why

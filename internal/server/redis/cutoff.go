@@ -41,7 +41,7 @@ func (s *Service) awaitCluster(ctx context.Context) bool {
 // needsDisconnect reports whether a RESP client moves on only after a disconnect. Clients of Redis Cluster know
 // the other nodes, and the console belongs to this one. It is safe for concurrent use.
 func needsDisconnect(conn *session.Session) bool {
-	return conn.Status.Proxied.Load() && conn.Meter.OfClient()
+	return (conn.Status.Proxied.Load() || conn.Discovery) && conn.Meter.OfClient()
 }
 
 // closeIfCutOff ends the connection if the reply at start in the output is an error that another server might

@@ -28,7 +28,7 @@ const (
 // waitIfPaused postpones an admitted command if CLIENT PAUSE stops it. It returns false if the command may run now.
 func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
 	active, all := s.service.Hooks.pausing()
-	if !active || spec.Has(command.NeverPaused) {
+	if !active || spec.Has(command.NeverPaused) || s.conn.Discovery {
 		return false
 	}
 	r := request.Request{Commands: []request.Command{{Spec: spec, Args: args}}}

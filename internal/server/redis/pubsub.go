@@ -160,7 +160,11 @@ func (s *frontEnd) pubsub() *pubsub.Client {
 		return u.client
 	}
 	u := &subscriber{s: s}
-	u.client = s.shared.Hub.NewClient(u, s.conn.Status.Proxied.Load())
+	hub := s.shared.Hub
+	if s.conn.Discovery {
+		hub = s.shared.DiscoveryHub
+	}
+	u.client = hub.NewClient(u, s.conn.Status.Proxied.Load())
 	u.arrived = s.conn.NewSignal(u.writePushes)
 	s.subscriber.CompareAndSwap(nil, u)
 	return s.subscriber.Load().client
@@ -168,7 +172,12 @@ func (s *frontEnd) pubsub() *pubsub.Client {
 
 func (u *subscriber) ID() uint64 { return u.s.conn.ID }
 
-func (u *subscriber) User() *auth.User { return u.s.conn.Login.LoadUser() }
+func (u *subscriber) User() *auth.User {
+	if u.s.conn.Discovery {
+		return auth.Everybody() // all messages of its hub are public
+	}
+	return u.s.conn.Login.LoadUser()
+}
 
 func (u *subscriber) Account() *budget.Account { return &u.s.conn.Account }
 

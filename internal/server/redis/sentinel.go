@@ -4,22 +4,26 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Clients that find their server through Redis Sentinel get the address of a client port, and a
-// message when another node takes over. All nodes name the same one: the leader of the first
-// partition. In a cluster with a single group, no request has to be forwarded then.
+// Clients that find their server through Redis Sentinel get the address of a client port. In a cluster,
+// nodeapi.Sentinel chooses the node. A router or a single node names itself.
 
-// switchChannel is the channel in which Sentinel tells that a name has a new address.
-const switchChannel = "+switch-master"
+// successorTimeout is how long a question about the master waits for the successor of one that is stopping.
+const successorTimeout = 2 * time.Second
+
+// downAfter is the time after which a silent node counts as down, in milliseconds.
+const downAfter = "3000"
 
 var (
 	errNoMaster  = resp.Err("No such master with that name")
@@ -31,20 +35,14 @@ var (
 func sentinelHandlers() map[string]handler {
 	handlers := map[string]handler{
 		"sentinel|failover":                ofMaster(handleFailover),
-		"sentinel|get-master-addr-by-name": handleMasterAddr,
-		"sentinel|masters": func(s *frontEnd, _ call) {
-			names := s.service.masterNames()
-			s.out.Array(len(names))
-			for _, name := range names {
-				writeMaster(s, name)
-			}
-		},
-		"sentinel|master":    handleMaster,
-		"sentinel|replicas":  ofMaster(handleNoReplicas),
-		"sentinel|slaves":    ofMaster(handleNoReplicas),
-		"sentinel|sentinels": ofMaster(handleSentinels),
-		"sentinel|ckquorum":  ofMaster(handleCheckQuorum),
-		"sentinel|myid":      handleMyID,
+		"sentinel|get-master-addr-by-name": aboutMaster(writeMasterAddr),
+		"sentinel|masters":                 aboutMaster(writeMasters),
+		"sentinel|master":                  aboutMaster(writeMaster),
+		"sentinel|replicas":                ofMaster(handleSentinelReplicas),
+		"sentinel|slaves":                  ofMaster(handleSentinelReplicas),
+		"sentinel|sentinels":               ofMaster(handleSentinels),
+		"sentinel|ckquorum":                ofMaster(handleCheckQuorum),
+		"sentinel|myid":                    handleMyID,
 	}
 	for name, h := range handlers {
 		handlers[name] = func(s *frontEnd, cmd call) {
@@ -69,130 +67,165 @@ func ofMaster(h handler) handler {
 	}
 }
 
-func handleNoReplicas(s *frontEnd, _ call) { s.out.Array(0) }
-
 // sentinelNames returns the names under which clients find this server.
 func (s *Service) sentinelNames() []string {
 	return strings.FieldsFunc(s.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// masterNames returns the names whose master this server knows. It knows none while it is cut off, so that clients
-// ask the next sentinel.
-func (s *Service) masterNames() []string {
-	if s.isCutOff() {
-		return nil
-	}
-	return s.sentinelNames()
+// sentinelView is the cluster as one client sees it.
+type sentinelView struct {
+	*nodeapi.SentinelView
+	// names is empty if this server knows no usable master, so that the client asks the next sentinel.
+	names []string
+	// sentinels are the other nodes, with the address of the kind of port that the client uses.
+	sentinels []nodeapi.SentinelNode
 }
 
-// masterAddr returns the address for clients, or "" if the client's own one is right, because this
-// process is alone. It announces each change itself. So every address that a client has got is followed by
-// a message, even if that node has led only for a moment.
-func (s *Service) masterAddr() string {
-	s.masterMu.Lock()
-	defer s.masterMu.Unlock()
-	t, _ := s.Local.Topology()
-	if len(t.Partitions) > 0 && t.Partitions[0].Leader != wire.NoLeader {
-		before := s.master
-		s.master = t.Nodes[t.Partitions[0].Leader].Address
-		if before != "" && before != s.master {
-			s.publishSwitch(before, s.master)
+// sentinelViewOf is safe for concurrent use.
+func sentinelViewOf(s *frontEnd) sentinelView {
+	self, _ := s.shared.Identity()
+	v := sentinelView{SentinelView: s.service.refreshSentinelView()}
+	if v.SentinelView == nil {
+		own := nodeapi.SentinelNode{ID: self, Addr: ownClientAddr(s)}
+		v.SentinelView = &nodeapi.SentinelView{Master: own, Nodes: []nodeapi.SentinelNode{own}}
+	}
+	if v.Master.Addr != "" && !v.Resigning && !s.service.isCutOff() {
+		v.names = s.service.sentinelNames()
+	}
+	for _, n := range v.Nodes {
+		if s.conn.Discovery {
+			n.Addr = n.DiscoveryAddr
+		}
+		if n.ID != self && n.Addr != "" {
+			v.sentinels = append(v.sentinels, n)
 		}
 	}
-	return s.master // during an election, the last leader
+	return v
 }
 
-func (s *frontEnd) masterAddr() (host, port string) {
-	if addr := cmp.Or(s.service.masterAddr(), s.settings().AdvertiseAddr); addr != "" {
-		return request.SplitAddress(addr)
+// ownClientAddr returns the address at which a client reaches the client port of this process.
+func ownClientAddr(s *frontEnd) string {
+	addr := s.conn.LocalAddr
+	if s.conn.RedisCluster || s.conn.Discovery {
+		addr = *s.shared.Addr.Load()
 	}
-	host, port = request.SplitAddress(s.conn.LocalAddr.String())
-	if s.conn.RedisCluster {
-		port = strconv.Itoa(int(s.shared.Addr.Load().Port()))
+	if addr.Addr().IsUnspecified() {
+		addr = netip.AddrPortFrom(s.conn.LocalAddr.Addr(), addr.Port())
 	}
-	return host, port
+	return cmp.Or(s.settings().AdvertiseAddr, addr.String())
 }
 
-// AnnounceMaster tells subscribers when another node has taken over. The pusher calls it after each
-// change of the topology.
-func (s *Service) AnnounceMaster() { s.masterAddr() }
-
-func (s *Service) publishSwitch(from, to string) {
-	oldHost, oldPort := request.SplitAddress(from)
-	host, port := request.SplitAddress(to)
-	for _, name := range s.sentinelNames() {
-		message := fmt.Appendf(nil, "%s %s %s %s %s", name, oldHost, oldPort, host, port)
-		s.Hub.Publish(pubsub.Channel, []byte(switchChannel), message, 0)
+// aboutMaster returns the handler of a subcommand that names the master. While the master is stopping, the reply
+// waits for its successor: a client would use up its retries at the old address, or stay there for good.
+func aboutMaster(write func(w *resp.Writer, v sentinelView, name string)) handler {
+	return func(s *frontEnd, cmd call) {
+		name := string(cmd.args[len(cmd.args)-1])
+		v := sentinelViewOf(s)
+		if !v.Resigning {
+			write(s.out, v, name)
+			return
+		}
+		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+			ctx, cancel := context.WithTimeout(ctx, successorTimeout)
+			defer cancel()
+			for v.Resigning && !s.shared.Draining() && timeutil.Sleep(ctx, 20*time.Millisecond) {
+				v = sentinelViewOf(s)
+			}
+			write(w, v, name)
+			return nil
+		}, nil)
 	}
 }
 
-func handleMaster(s *frontEnd, cmd call) {
-	name := string(cmd.args[2])
-	if !slices.Contains(s.service.masterNames(), name) {
+func writeMasterAddr(w *resp.Writer, v sentinelView, name string) {
+	if !slices.Contains(v.names, name) {
+		w.NullArray()
+		return
+	}
+	w.List(request.SplitAddress(v.Master.Addr))
+}
+
+func writeMasters(w *resp.Writer, v sentinelView, _ string) {
+	w.Array(len(v.names))
+	for _, name := range v.names {
+		writeMaster(w, v, name)
+	}
+}
+
+func writeMaster(w *resp.Writer, v sentinelView, name string) {
+	if !slices.Contains(v.names, name) {
+		w.Error(errNoMaster)
+		return
+	}
+	writeInstance(w, name, "master", v.Master,
+		"info-refresh", "0", "role-reported", "master", "role-reported-time", "0", "config-epoch", "0",
+		"num-slaves", strconv.Itoa(len(replicasOf(v.SentinelView))),
+		"num-other-sentinels", strconv.Itoa(len(v.sentinels)),
+		"quorum", strconv.Itoa(len(v.Nodes)/2+1), "failover-timeout", "2000", "parallel-syncs", "1")
+}
+
+// writeInstance writes the fields that masters, replicas and sentinels have in common, and then more.
+func writeInstance(w *resp.Writer, name, role string, n nodeapi.SentinelNode, more ...any) {
+	host, port := request.SplitAddress(n.Addr)
+	flags := role
+	if n.Down {
+		flags = "s_down," + role + ",disconnected"
+		more = append(more, "s-down-time", "0")
+	}
+	fields := []any{
+		"name", name, "ip", host, "port", port, "runid", redisNodeID(n.ID), "flags", flags,
+		"link-pending-commands", "0", "link-refcount", "1", "last-ping-sent", "0",
+		"last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", downAfter,
+	}
+	w.Pairs(append(fields, more...)...)
+}
+
+// replicasOf returns all nodes but the master.
+func replicasOf(v *nodeapi.SentinelView) []nodeapi.SentinelNode {
+	isMaster := func(n nodeapi.SentinelNode) bool { return n.Addr == v.Master.Addr }
+	return slices.DeleteFunc(slices.Clone(v.Nodes), isMaster)
+}
+
+func handleSentinelReplicas(s *frontEnd, _ call) {
+	v := sentinelViewOf(s)
+	if v.Master.Addr == "" || s.service.isCutOff() {
 		s.out.Error(errNoMaster)
 		return
 	}
-	writeMaster(s, name)
-}
-
-func handleMasterAddr(s *frontEnd, cmd call) {
-	if !slices.Contains(s.service.masterNames(), string(cmd.args[2])) {
-		s.out.NullArray()
-		return
-	}
-	s.out.List(s.masterAddr())
-}
-
-func writeMaster(s *frontEnd, name string) {
-	host, port := s.masterAddr()
-	others := len(sentinels(s))
-	s.out.Pairs("name", name, "ip", host, "port", port, "runid", s.service.MyRedisID(),
-		"flags", "master", "link-pending-commands", "0", "link-refcount", "1",
-		"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply",
-		"0", "down-after-milliseconds", "2000", "info-refresh", "0",
-		"role-reported", "master", "role-reported-time", "0", "config-epoch",
-		"0", "num-slaves", "0", "num-other-sentinels", strconv.Itoa(others),
-		"quorum", strconv.Itoa((others+1)/2+1), "failover-timeout", "2000", "parallel-syncs", "1")
-}
-
-// sentinels returns the other nodes.
-func sentinels(s *frontEnd) (others []wire.TopologyNode) {
-	t, _ := s.shared.Local.Topology()
-	self, _ := s.shared.Identity()
-	for _, n := range t.Nodes {
-		if n.ID != self {
-			others = append(others, n)
+	host, port := request.SplitAddress(v.Master.Addr)
+	replicas := replicasOf(v.SentinelView)
+	s.out.Array(len(replicas))
+	for _, n := range replicas {
+		link := "ok"
+		if n.Down {
+			link = "err"
 		}
+		writeInstance(s.out, n.Addr, "slave", n,
+			"info-refresh", "0", "role-reported", "slave", "role-reported-time", "0",
+			"master-link-down-time", "0", "master-link-status", link, "master-host", host, "master-port", port,
+			"slave-priority", "100", "slave-repl-offset", "0", "replica-announced", "1")
 	}
-	return others
 }
 
 func handleSentinels(s *frontEnd, _ call) {
-	others := sentinels(s)
+	others := sentinelViewOf(s).sentinels
 	s.out.Array(len(others))
 	for _, n := range others {
-		host, port := request.SplitAddress(n.Address)
-		flags := "sentinel"
-		if n.State == wire.StateDown {
-			flags = "s_down,sentinel,disconnected"
-		}
-		id := redisNodeID(n.ID)
-		s.out.Pairs("name", id, "ip", host, "port", port, "runid", id,
-			"flags", flags, "link-pending-commands", "0", "link-refcount", "1",
-			"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", "2000",
+		writeInstance(s.out, redisNodeID(n.ID), "sentinel", n,
 			"last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
 	}
 }
 
 // handleCheckQuorum reports whether a majority of the nodes is up.
 func handleCheckQuorum(s *frontEnd, _ call) {
-	others := sentinels(s)
+	nodes := sentinelViewOf(s).Nodes
+	self, _ := s.shared.Identity()
 	usable := 1
 	cutOff := s.service.isCutOff() // the states of the others are then outdated
-	for _, n := range others {
-		usable += boolToInt(n.State != wire.StateDown && !cutOff)
+	for _, n := range nodes {
+		usable += boolToInt(n.ID != self && !n.Down && !cutOff)
 	}
-	if usable <= (len(others)+1)/2 {
+	if len(nodes) == 0 || usable <= len(nodes)/2 {
 		s.out.Errorf("NOQUORUM",
 			"%d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", usable)
 		return
@@ -200,28 +233,21 @@ func handleCheckQuorum(s *frontEnd, _ call) {
 	s.out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 }
 
-// handleFailover transfers the leadership of the first partition to another node, and replies when that node
-// leads. AnnounceMaster then tells the clients.
+// handleFailover replies when another node is the master.
 func handleFailover(s *frontEnd, cmd call) {
-	t, _ := s.shared.Local.Topology()
-	if len(t.Nodes) < 2 {
+	if s.shared.Sentinel == nil {
 		s.out.Error(errNoReplica)
 		return
 	}
-	admin := s.shared.Local.Admin
-	first := t.Partitions[0]
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
-		var err error = errNoReplica
-		for _, replica := range first.Replicas {
-			if replica == first.Leader || t.Nodes[replica].State == wire.StateDown {
-				continue
-			}
-			transfer := wire.AdminRequest{Op: wire.AdminTransfer, Node: t.Nodes[replica].ID, Partition: new(0)}
-			if _, err = admin.Execute(ctx, transfer.Append(nil)); err == nil {
-				w.OK()
-				return nil
-			}
+		switched, err := s.shared.Sentinel.Failover(ctx)
+		if err != nil {
+			return err
 		}
-		return err
+		if !switched {
+			return errNoReplica
+		}
+		w.OK()
+		return nil
 	}, nil)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -32,8 +33,10 @@ type Service struct {
 	eventsMu      sync.Mutex
 	clusterEvents string // the cluster's setting as this node has last seen it; guarded by eventsMu
 
-	masterMu sync.Mutex
-	master   string // client address of the leader of the first partition (sentinel.go); guarded by masterMu
+	discoveryHandlers map[uint16]handler // by Spec.ID
+
+	announcedMu sync.Mutex
+	announced   nodeapi.SentinelView // what subscribers know (sentinel_events.go); guarded by announcedMu
 }
 
 // NewService panics if a command of the table has no handler.
@@ -42,6 +45,7 @@ func NewService(shared *session.Shared) *Service {
 	s.sender.service = s
 	s.routers.byName = map[string]*polling{}
 	s.handlers = newHandlers(shared.Commands, s.answers, shared.HasNode())
+	s.discoveryHandlers = newDiscoveryHandlers(shared.Commands, s.handlers)
 	s.Hooks.timeEach(shared.Live.Current().MeasuresEach())
 	return s
 }

@@ -50,7 +50,7 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 	user := s.conn.Login.User
 	for _, other := range s.shared.Sessions.Open() {
 		front := frontEndOf(other)
-		if other.ID != id || front == nil {
+		if other.ID != id || front == nil || other.Discovery {
 			continue
 		}
 		if owner := other.Login.LoadUser(); !user.MayAdmin() && (owner == nil || owner.Name != user.Name) {

@@ -81,6 +81,10 @@ func (l *Login) Reset() {
 		l.begin(auth.Everybody())
 		return
 	}
+	if l.session.Discovery {
+		l.begin(nil)
+		return
+	}
 	users := l.session.Shared.Users
 	known := users.Known() // first, so that a cluster without passwords never answers NOAUTH
 	l.begin(users.Anonymous(l.session.RemoteAddr.Addr()))

@@ -35,6 +35,7 @@ type Session struct {
 	RemoteAddr   netip.AddrPort
 	LocalAddr    netip.AddrPort
 	RedisCluster bool // the client has connected to the Redis Cluster port: see redis_cluster.go
+	Discovery    bool // the client has connected to sentinel-addr, and can never log in
 
 	// State that is shared with other goroutines.
 

@@ -50,6 +50,8 @@ type Options struct {
 	ProofAge func() time.Duration
 	// ConfirmNodes is peers.Trust.Confirm. It is nil without peers.
 	ConfirmNodes func(ctx context.Context, revision uint64) (unconfirmed, stopped []string)
+	// Sentinel is nil without peers.
+	Sentinel nodeapi.Sentinel
 	// RouterID identifies a process without a node: 32 hexadecimal digits, new at each start.
 	RouterID string
 	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
@@ -102,9 +104,10 @@ type Shared struct {
 	RouterFlushes atomic.Uint64
 	routerConns   routerConns
 
-	Hub   *pubsub.Hub
-	led   []bool      // partitions at the last call of CheckLeaders
-	ledBy *ring.Table // the slots at that time
+	Hub          *pubsub.Hub
+	DiscoveryHub *pubsub.Hub // gets only the events of Sentinel
+	led          []bool      // partitions at the last call of CheckLeaders
+	ledBy        *ring.Table // the slots at that time
 
 	Sessions    registry
 	refusalLog  metrics.LogLimiter // so that refused connections cannot fill the disk
@@ -151,6 +154,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 	s.Ctx, s.Cancel = context.WithCancel(context.Background())
 	s.LoginLimiter = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock, s.noteLockout)
 	s.Hub = s.newHub()
+	s.DiscoveryHub = s.newHub()
 	s.Users.OnChange(func() { s.EndRevoked(nil) })
 	s.Scripts = script.New(script.Options{
 		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),

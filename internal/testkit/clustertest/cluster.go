@@ -43,6 +43,7 @@ type Options struct {
 	// ServerDefaults leaves the sizes of files, and Replicas and Partitions unless they are set, to the servers.
 	ServerDefaults bool
 	Standalone     bool // the only node has no peer port
+	Discovery      bool // the nodes have a sentinel-addr
 }
 
 // readyWithin limits the start of a cluster, stopWithin its end. The machine may be busy.
@@ -185,7 +186,7 @@ func (c *Cluster) newNode() (*Node, error) {
 
 // address chooses the node's ports and flags.
 func (c *Cluster) address(n *Node) error {
-	first, release, err := testports.Claim(4)
+	first, release, err := testports.Claim(5)
 	if err != nil {
 		return err
 	}
@@ -196,6 +197,10 @@ func (c *Cluster) address(n *Node) error {
 	n.Peer = at(2)
 	n.RedisCluster = at(3) // the default
 	n.args = []string{"--addr", n.Addr, "--admin-addr", n.Admin}
+	if c.options.Discovery {
+		n.Sentinel = at(4)
+		n.args = append(n.args, "--sentinel-addr", n.Sentinel)
+	}
 	if !slices.Contains(c.options.Args, "--in-memory") {
 		n.args = append(n.args, "--data-dir", n.DataDir, "--fsync", cmp.Or(c.options.Fsync, "always"))
 	}

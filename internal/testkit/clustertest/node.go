@@ -28,6 +28,7 @@ type Node struct {
 	Peer   string // of the peer port
 
 	RedisCluster string // of the Redis Cluster port
+	Sentinel     string // of the discovery port; "" without Options.Discovery
 	DataDir      string
 
 	cluster *Cluster

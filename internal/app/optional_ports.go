@@ -41,14 +41,37 @@ func (n *Node) startRedisCluster() error {
 func (n *Node) RedisClusterAddr() string { return n.redisClusterAddr }
 
 // advertisedRedisCluster returns the address at which clients reach the Redis Cluster port, or "" if it is
-// closed. A port on the host of addr, or on all hosts, is reached at the host that is advertised for addr.
+// closed.
 func (n *Node) advertisedRedisCluster() string {
-	host, port, err := net.SplitHostPort(n.redisClusterAddr)
+	if n.redisClusterAddr == "" {
+		return ""
+	}
+	return cmp.Or(n.cfg.AdvertiseRedisClusterAddr, n.advertisedPort(n.redisClusterAddr))
+}
+
+// startDiscovery opens the port of sentinel-addr, if that is set.
+func (n *Node) startDiscovery() error {
+	if n.cfg.SentinelAddr == "" {
+		return nil
+	}
+	bound, err := n.server.StartDiscovery(n.cfg.SentinelAddr)
+	if err != nil {
+		return fmt.Errorf("cannot serve clients on --sentinel-addr %s: %w", n.cfg.SentinelAddr, err)
+	}
+	n.sentinelAddr = bound.String()
+	n.logger.Info("Sentinel clients can find the master without a login", "addr", n.sentinelAddr)
+	return nil
+}
+
+// advertisedPort returns the address at which clients reach a listener, or "" if bound is empty. A port on the
+// host of addr, or on all hosts, is reached at the host that is advertised for addr.
+func (n *Node) advertisedPort(bound string) string {
+	host, port, err := net.SplitHostPort(bound)
 	if err != nil {
 		return ""
 	}
 	if own, _, _ := net.SplitHostPort(n.Addr()); host == own || net.ParseIP(host).IsUnspecified() {
 		host, _, _ = net.SplitHostPort(n.advertised())
 	}
-	return cmp.Or(n.cfg.AdvertiseRedisClusterAddr, net.JoinHostPort(host, port))
+	return net.JoinHostPort(host, port)
 }

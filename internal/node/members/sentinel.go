@@ -1,0 +1,249 @@
+package members
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+)
+
+const (
+	// afterFailure follows the id in SettingSentinelMaster if the previous master has failed.
+	afterFailure = " after-failure"
+	// sentinelTimeout limits each wait for the meta group, so that a node without a majority can stop.
+	sentinelTimeout = 2 * time.Second
+	// listenFirst is the time in which a new leader of the meta group hears from all running nodes.
+	listenFirst = time.Second
+)
+
+// Sentinel implements nodeapi.Sentinel. Some clients repeat their writes when the master changes, so the meta
+// group stores one node, and keeps it for as long as it serves. See docs/decisions/0136.
+type Sentinel struct {
+	SentinelConfig
+	changed chan struct{}
+}
+
+// SentinelConfig has the dependencies of a Sentinel.
+type SentinelConfig struct {
+	peers.Local
+	Topology *TopologyCache
+	// WhyNotServing returns why the node cannot serve clients, or "".
+	WhyNotServing func() string
+	// Transfer is replicas.Mover.Transfer.
+	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
+}
+
+// NewSentinel must be called before the node loads its data.
+func NewSentinel(c SentinelConfig) *Sentinel {
+	s := &Sentinel{c, make(chan struct{}, 1)}
+	c.Topology.OnTopology(func() { timeutil.Signal(s.changed) })
+	return s
+}
+
+// Changed implements nodeapi.Sentinel.
+func (s *Sentinel) Changed() <-chan struct{} { return s.changed }
+
+// View implements nodeapi.Sentinel.
+func (s *Sentinel) View() *nodeapi.SentinelView {
+	if s.Topology.Partitions.Ready() && !s.Dir.HadPeers() {
+		return nil
+	}
+	shown := new(nodeapi.SentinelView)
+	if !s.Meta.Current() {
+		return shown // the stored master may have been replaced while this node was down
+	}
+	view := s.Meta.View()
+	master := s.master(view)
+	shown.AfterFailure = strings.HasSuffix(view.Setting(metagroup.SettingSentinelMaster), afterFailure)
+	for i := range view.Members {
+		m := &view.Members[i]
+		resigned := hasResigned(view, m)
+		// Report a killed node immediately: node-redis never stops dialing a master that was described as healthy.
+		down := resigned || !s.serves(m) || s.Network.JustLost(m.ID)
+		node := nodeapi.SentinelNode{ID: m.ID.String(), Addr: m.Addr, DiscoveryAddr: m.SentinelAddr, Down: down}
+		shown.Nodes = append(shown.Nodes, node)
+		if m.ID == master {
+			shown.Master = node
+			shown.Resigning = resigned
+		}
+	}
+	return shown
+}
+
+// master returns the stored master. Until there is one, it returns the leader of the first partition, as
+// nodes of release 0.2.0 do.
+func (s *Sentinel) master(view *meta.State) ring.NodeID {
+	stored := strings.TrimSuffix(view.Setting(metagroup.SettingSentinelMaster), afterFailure)
+	id, err := ring.ParseNodeID(stored)
+	if err != nil {
+		id, _ = s.Leaders.Get(partition.GroupID(0))
+	}
+	return id
+}
+
+func storesMaster(view *meta.State) bool { return metagroup.AgreedVersion(view) >= clusterversion.V3 }
+
+func hasResigned(view *meta.State, m *meta.Member) bool {
+	return view.Setting(metagroup.SettingSentinelResigned) == strconv.FormatUint(m.Boot, 10)
+}
+
+// serves reports whether a member answers its clients, as far as this node knows. m may be nil.
+func (s *Sentinel) serves(m *meta.Member) bool {
+	switch {
+	case m == nil || m.State == meta.Removed:
+		return false
+	case m.ID == s.Network.Self():
+		return !s.Own.NotServing.Load()
+	}
+	return s.Peers.Alive(m.ID, m.Boot) && !s.Peers.HasFlag(m.ID, peers.NotServing)
+}
+
+// declines reports whether a node is stopping, or has a problem such as a full disk.
+func (s *Sentinel) declines(id ring.NodeID) bool {
+	if id == s.Network.Self() {
+		return s.Own.DeclinesLeadership()
+	}
+	return s.Peers.HasFlag(id, peers.Declining)
+}
+
+// successors returns the nodes that could replace the master, the best one first.
+func (s *Sentinel) successors(view *meta.State) []ring.NodeID {
+	master := s.master(view)
+	leader, _ := s.Leaders.Get(partition.GroupID(0))
+	var best, healthy, others []ring.NodeID
+	for _, m := range view.Members {
+		switch {
+		case m.ID == master || !s.serves(&m) || hasResigned(view, &m):
+		case m.State != meta.Active || s.declines(m.ID):
+			others = append(others, m.ID)
+		case m.ID == leader: // with a single partition, it forwards nothing
+			best = append(best, m.ID)
+		default:
+			healthy = append(healthy, m.ID)
+		}
+	}
+	return slices.Concat(best, healthy, others)
+}
+
+func (s *Sentinel) store(ctx context.Context, key, value string) error {
+	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
+	defer cancel()
+	_, err := s.Meta.Commit(ctx, &meta.SetSetting{Key: key, Value: value})
+	if err != nil {
+		s.Logger.Debug("cannot change the master of Sentinel clients", "err", err)
+	}
+	return err
+}
+
+// Run tells the peers whether this node serves. On the leader of the meta group, it also replaces a master that
+// does not. It returns when ctx ends.
+func (s *Sentinel) Run(ctx context.Context) {
+	followedAt := time.Now()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.Clock.Next(controlEvery):
+		}
+		if !storesMaster(s.Meta.View()) || !s.Dir.HadPeers() {
+			continue
+		}
+		notServing := s.WhyNotServing() != ""
+		if s.Own.NotServing.Swap(notServing) != notServing {
+			s.Loop.Do(s.Gossip.Broadcast)
+		}
+		if !s.Leaders.IsSelf(0) {
+			followedAt = time.Now()
+		}
+		if time.Since(followedAt) < listenFirst || s.choose() == "" {
+			continue
+		}
+		// A leader that was paused has heard nobody, so it catches up and looks again.
+		stillLeads := s.Meta.Sync(ctx, sentinelTimeout) && s.Leaders.IsSelf(0)
+		if choice := s.choose(); stillLeads && choice != "" {
+			_ = s.store(ctx, metagroup.SettingSentinelMaster, choice) // the next round tries again
+		}
+	}
+}
+
+// choose returns a new value for SettingSentinelMaster, or "" to keep the current one.
+func (s *Sentinel) choose() string {
+	view := s.Meta.View()
+	master := s.master(view)
+	if s.serves(view.Member(master)) {
+		if view.Setting(metagroup.SettingSentinelMaster) == "" {
+			return master.String()
+		}
+		return ""
+	}
+	if next := s.successors(view); len(next) > 0 && !master.IsZero() {
+		return next[0].String() + afterFailure
+	}
+	return ""
+}
+
+// Failover implements nodeapi.Sentinel. The new master also gets the leadership of the first partition, if it can.
+func (s *Sentinel) Failover(ctx context.Context) (switched bool, err error) {
+	if !s.Meta.Current() {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
+	defer cancel()
+	view := s.Meta.View()
+	first := view.Group(uint64(partition.GroupID(0)))
+	for _, next := range s.successors(view) {
+		isVoter := func(r meta.Replica) bool { return r.Node == next && r.Role != meta.Learner }
+		mayLead := slices.ContainsFunc(first.Actual, isVoter)
+		if mayLead {
+			if _, err = s.Transfer(ctx, 0, next); err != nil {
+				continue
+			}
+		}
+		if storesMaster(view) {
+			return true, s.store(ctx, metagroup.SettingSentinelMaster, next.String())
+		}
+		if mayLead {
+			return true, nil
+		}
+	}
+	return false, partition.WithStatus(err)
+}
+
+// Resign implements nodeapi.Sentinel. If a step fails, the others replace this node once it is silent.
+func (s *Sentinel) Resign(ctx context.Context) (nameSuccessor func()) {
+	successor := func() string {
+		view := s.Meta.View()
+		if !storesMaster(view) || s.master(view) != s.Network.Self() {
+			return ""
+		}
+		if next := s.successors(view); len(next) > 0 && !s.declines(next[0]) {
+			return next[0].String()
+		}
+		return "" // the whole cluster is probably stopping
+	}
+	if !s.Meta.Current() || successor() == "" {
+		return nil
+	}
+	boot := strconv.FormatUint(s.Network.Describe().Boot, 10)
+	if s.store(ctx, metagroup.SettingSentinelResigned, boot) != nil {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, sentinelTimeout)
+	defer cancel()
+	s.Network.AwaitPeers(waiting)
+	return func() {
+		if next := successor(); next != "" {
+			_ = s.store(ctx, metagroup.SettingSentinelMaster, next)
+		}
+	}
+}

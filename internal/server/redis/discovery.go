@@ -1,0 +1,105 @@
+package redis
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+)
+
+// The discovery port (sentinel-addr) serves Sentinel clients without a login. Its sessions never have a user, run
+// only the handlers of this file's table, and subscribe at a hub that gets only Sentinel's events.
+
+// Limits of the subscriptions of one connection. Redis Sentinel has about 40 kinds of events.
+const (
+	maxEventChannels    = 64
+	maxEventChannelName = 128
+)
+
+var (
+	errOnlyDiscovery = resp.Err("unknown command at sentinel-addr, which only helps clients to find the master: " +
+		"send it to the address from SENTINEL GET-MASTER-ADDR-BY-NAME")
+	errEventChannels = resp.Errf("a client of sentinel-addr may have %d subscriptions of up to %d bytes",
+		maxEventChannels, maxEventChannelName)
+)
+
+// newDiscoveryHandlers returns the handlers of the discovery port by Spec.ID. usual has those of the other ports.
+func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]handler {
+	handlers := map[uint16]handler{
+		table.Find("auth").ID:       handleDiscoveryAuth,
+		table.Find("hello").ID:      handleDiscoveryHello,
+		table.Find("subscribe").ID:  subscribeToEvents(pubsub.Channel),
+		table.Find("psubscribe").ID: subscribeToEvents(pubsub.Pattern),
+		// rueidis sends this on every connection. There are no keys to track here.
+		table.Find("client|tracking").ID: func(s *frontEnd, _ call) { s.out.OK() },
+	}
+	for _, name := range []string{
+		"ping", "quit", "unsubscribe", "punsubscribe",
+		"client|id", "client|getname", "client|setname", "client|setinfo",
+		"sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters", "sentinel|replicas",
+		"sentinel|slaves", "sentinel|sentinels", "sentinel|ckquorum", "sentinel|myid",
+	} {
+		id := table.Find(name).ID
+		handlers[id] = usual[id]
+	}
+	return handlers
+}
+
+// refuseAtDiscovery is refuse for the discovery port.
+func (s *frontEnd) refuseAtDiscovery(spec *command.Spec) error {
+	switch {
+	case s.service.discoveryHandlers[spec.ID] == nil:
+		return errOnlyDiscovery
+	case s.subscribed() && s.out.Proto == 2:
+		return refuseWhileSubscribed(spec)
+	}
+	return nil
+}
+
+// handleDiscoveryAuth answers like a Redis Sentinel without a password. It checks no password, so that nobody
+// can test guesses here.
+func handleDiscoveryAuth(s *frontEnd, cmd call) {
+	switch {
+	case len(cmd.args) == 2:
+		s.out.Error(errNoPassword)
+	case string(cmd.args[1]) != auth.DefaultName:
+		s.out.Error(errWrongPassword)
+	default:
+		s.out.OK()
+	}
+}
+
+func handleDiscoveryHello(s *frontEnd, cmd call) {
+	h, err := parseHello(cmd.args, s.out.Proto)
+	if err == nil && h.User != nil && string(h.User) != auth.DefaultName {
+		err = errWrongPassword
+	}
+	if err != nil {
+		s.out.Error(err)
+		return
+	}
+	s.out.Proto = h.Proto
+	if h.Name != nil {
+		s.names.Name = string(h.Name)
+	}
+	s.publishInfo()
+	s.out.Pairs("server", "redis", "version", Version, "proto", h.Proto, "id", s.conn.ID,
+		"mode", "sentinel", "modules", func() { s.out.Array(0) })
+}
+
+// subscribeToEvents is subscribeHandler with limits that suit clients without a login.
+func subscribeToEvents(kind pubsub.Kind) handler {
+	subscribe := subscribeHandler(kind)
+	isTooLong := func(name []byte) bool { return len(name) > maxEventChannelName }
+	return func(s *frontEnd, cmd call) {
+		names := cmd.args[1:]
+		count := s.pubsub().Count(pubsub.Channel) + s.pubsub().Count(pubsub.Pattern) + len(names)
+		if count > maxEventChannels || slices.ContainsFunc(names, isTooLong) {
+			s.out.Error(errEventChannels)
+			return
+		}
+		subscribe(s, cmd)
+	}
+}

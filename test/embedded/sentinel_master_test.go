@@ -1,0 +1,222 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const askForMaster = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
+
+func discoveryOf(i int) string { return hostOf(i) + ":26379" }
+
+// formWithDiscovery forms a cluster with discovery ports, and returns its master and the two other nodes.
+func (m *machines) formWithDiscovery(adjust func(i int, o *node.Options)) (master, second, third int) {
+	m.adjust = func(i int, c *vegadb.Config) {
+		c.SentinelAddr = discoveryOf(i)
+		if adjust != nil {
+			c.Machine.Adjust = func(o *node.Options) { adjust(i, o) }
+		}
+	}
+	m.form()
+	time.Sleep(2 * time.Second)
+	master = m.masterAt(0, 1, 2)
+	return master, (master + 1) % 3, (master + 2) % 3
+}
+
+// masterAt returns the master, on which the given nodes must agree at both ports.
+func (m *machines) masterAt(nodes ...int) int {
+	m.t.Helper()
+	named := resptest.Dial(m.t, discoveryOf(nodes[0])).Words(askForMaster)
+	for _, i := range nodes {
+		resptest.Dial(m.t, addrOf(i)).WantWords(named, askForMaster)
+	}
+	var number int
+	if _, err := fmt.Sscanf(named, "10.0.0.%d 8342", &number); err != nil {
+		m.t.Fatalf("the master is %q, want the client port of a node", named)
+	}
+	return number - 1
+}
+
+func TestSentinel_KeepsAMasterThatServesWithoutLeading(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		_, second, _ := m.formWithDiscovery(nil)
+		for range 2 { // at least once, the placement prefers another leader
+			before := m.masterAt(0, 1, 2)
+			resptest.Dial(t, addrOf(second)).Want("+OK", "SENTINEL FAILOVER mymaster")
+			time.Sleep(time.Second)
+			master := m.masterAt(0, 1, 2)
+			events := resptest.Dial(t, discoveryOf(second), "PSUBSCRIBE *")
+			time.Sleep(80 * time.Second)
+			if now := m.masterAt(0, 1, 2); master == before || now != master {
+				t.Fatalf("the masters were %d, %d and %d, want a change only by the failover", before, master, now)
+			}
+			events.Want([]any{"pong", ""}, "PING")
+			if m.leaderOfB() != master {
+				return
+			}
+		}
+		t.Error("the leadership has never left the master")
+	})
+}
+
+func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
+	cut := simnet.Path{Cut: true}
+	for _, fault := range []string{"silent", "deaf", "hung disk"} {
+		t.Run(fault, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				var hangs [3]atomic.Bool
+				old, second, third := m.formWithDiscovery(func(i int, o *node.Options) { o.FS = hangingDisk(&hangs[i]) })
+				defer hangs[old].Store(false)
+				events := resptest.Dial(t, discoveryOf(second), "PSUBSCRIBE [-+]sdown")
+				atOld := resptest.Dial(t, discoveryOf(old), "SUBSCRIBE +switch-master")
+				switch fault {
+				case "silent":
+					m.setLinksOf(hostOf(old), cut, cut)
+				case "deaf":
+					m.setLinksOf(hostOf(old), workingLink, simnet.Path{Latency: time.Millisecond, NoDial: true})
+				case "hung disk":
+					hangs[old].Store(true)
+					resptest.Dial(t, addrOf(second)).Send("SET b 1")
+				}
+				time.Sleep(10 * time.Second)
+				events.WantNext([]any{"pmessage", "[-+]sdown", "+sdown", "master mymaster " + hostOf(old) + " 8342"})
+				atOld.WantClosed()
+				master := m.masterAt(second, third)
+				mustSay(t, "the replicas", resptest.Dial(t, addrOf(third)).Words("SENTINEL REPLICAS mymaster"),
+					addrOf(old), "flags s_down,slave", addrOf(3-old-master), "flags slave")
+
+				hangs[old].Store(false)
+				m.setLinksOf(hostOf(old), workingLink, workingLink)
+				time.Sleep(20 * time.Second)
+				mustSay(t, "the next event", resptest.Words(events.Receive()), "-sdown slave "+addrOf(old))
+				if now := m.masterAt(0, 1, 2); now != master {
+					t.Errorf("after the repair, the master is %d, want %d", now, master)
+				}
+			})
+		})
+	}
+}
+
+func TestSentinel_FlagsAKilledMasterImmediately(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		old, second, _ := m.formWithDiscovery(nil)
+		m.running[old].Kill()
+		time.Sleep(100 * time.Millisecond)
+		resptest.Dial(t, addrOf(second)).Want(resptest.Contains("s_down,master"), "SENTINEL MASTER mymaster")
+	})
+}
+
+func TestSentinel_NamesTheSuccessorAfterTheLastReply(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		old, second, third := m.formWithDiscovery(nil)
+		events := resptest.Dial(t, addrOf(second), "PSUBSCRIBE +s[wd]*")
+		time.Sleep(5 * time.Second) // a stopping node waits for connections that were just used
+		writer := resptest.Dial(t, addrOf(old))
+		stopped := make(chan error, 1)
+		go func() { stopped <- m.nodes[old].Close(t.Context()) }()
+		done := m.nodes[old].Done()
+		defer func() { <-done }()
+		acknowledged := 0
+		for strings.HasPrefix(writer.Do("INCR b"), ":") {
+			acknowledged++
+		}
+		writer.Close()
+		events.Want([]any{"pong", ""}, "PING") // no event so far
+		master := m.masterAt(second, third)    // the question waits for the successor
+		switched := fmt.Sprintf("mymaster %s 8342 %s 8342", hostOf(old), hostOf(master))
+		events.WantNext([]any{"pmessage", "+s[wd]*", "+switch-master", switched})
+		resptest.Dial(t, addrOf(master)).Want(acknowledged+1, "INCR b")
+		if err := <-stopped; err != nil {
+			t.Fatal(err)
+		}
+
+		// The stored master is outdated when the old one returns.
+		m.kill(old)
+		resptest.Dial(t, addrOf(master)).Want("+OK", "SENTINEL FAILOVER mymaster")
+		if err := m.launch(old); err != nil {
+			t.Fatal(err)
+		}
+		for c := resptest.Dial(t, discoveryOf(old)); resptest.Match(c.Do(askForMaster), resptest.NilArray); {
+			time.Sleep(time.Millisecond)
+		}
+		m.masterAt(old, second, third)
+	})
+}
+
+func TestSentinel_NamesTheFirstLeaderUntilAllNodesAreUpgraded(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		old, _, _ := m.formWithDiscovery(func(_ int, o *node.Options) { o.Cluster.NewestVersion = clusterversion.V2 })
+		resptest.Dial(t, discoveryOf(0)).Want([]any{}, "SENTINEL SENTINELS mymaster")
+		resptest.Dial(t, addrOf(0)).Want("+OK", "SENTINEL FAILOVER mymaster")
+		time.Sleep(time.Second)
+		if master := m.masterAt(0, 1, 2); master == old || master != m.leaderOfB() {
+			t.Errorf("the master has changed from %d to %d, want the new leader %d", old, master, m.leaderOfB())
+		}
+	})
+}
+
+func TestSentinel_ListsSentinelsOfTheSameKindOfPort(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.formWithDiscovery(nil)
+		for addr, port := range map[string]string{addrOf(0): "8342", discoveryOf(0): "26379"} {
+			mustSay(t, addr, resptest.Dial(t, addr).Words("SENTINEL SENTINELS mymaster"),
+				"ip 10.0.0.2 port "+port, "ip 10.0.0.3 port "+port)
+		}
+	})
+}
+
+func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
+	t.Parallel()
+	const discovery = "127.0.0.1:26379"
+	for _, password := range []string{"", "secret"} {
+		bubble.Test(t, func(t *testing.T) {
+			n := vegadbtest.Start(t, func(c *vegadb.Config) {
+				c.SentinelAddr = discovery
+				c.RequirePass = password
+				c.ACLPasswordHash = config.HashSHA256
+				c.MaxConnections = 6
+			})
+			c := resptest.Dial(t, discovery, "AUTH default secret", "HELLO 3 AUTH default secret", "CLIENT SETNAME a")
+			for _, command := range []string{
+				"GET k", "SET k v", "MOVE k 1", "KEYS *", "MULTI", "RESET", "INFO", "MONITOR", "SYNC", "SHUTDOWN",
+				"EVAL return 0", "CLIENT LIST", "CONFIG GET *", "ACL LIST", "PUBSUB CHANNELS", "SSUBSCRIBE news",
+				"PUBLISH +switch-master forged", "SENTINEL FAILOVER mymaster",
+			} {
+				c.Want("-ERR unknown command at sentinel-addr...", command)
+			}
+			c.Want("-ERR a client of sentinel-addr may have...", "SUBSCRIBE", strings.Repeat("x", 200))
+			c.Want("+OK", "CLIENT TRACKING ON BCAST")
+			id := c.Int("CLIENT ID")
+
+			subscriber := resptest.Dial(t, discovery, "PSUBSCRIBE *")
+			native := resptest.Dial(t, discovery)
+			native.SendRaw(string([]byte{wire.MagicByte}) + "VDB\r\n")
+			native.WantNext("-ERR...")
+			resptest.Dial(t, discovery).WantNext("-ERR max number of clients reached")
+
+			application := resptest.Dial(t, n.Addr(), "AUTH default secret", "CONFIG SET notify-keyspace-events KEA")
+			application.Want("-ERR...", "CLIENT TRACKING ON BCAST REDIRECT", id)
+			application.Want("+OK", "SET k v")
+			application.Want(0, "PUBLISH +switch-master forged")
+			application.Want("+OK", "CLIENT PAUSE 3600000")
+			time.Sleep(time.Minute) // longer than handshake-timeout
+			subscriber.Want([]any{"pong", ""}, "PING")
+			c.WantWords(strings.ReplaceAll(n.Addr(), ":", " "), askForMaster)
+		})
+	}
+}

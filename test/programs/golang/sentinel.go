@@ -1,0 +1,54 @@
+package golang
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
+)
+
+// SentinelWriter pushes numbers to a list with go-redis or rueidis, until its process is killed. It uses the
+// options that the docs recommend.
+func SentinelWriter(library, list string, sentinels []string) {
+	ctx := context.Background()
+	var push func(number string) error
+	if library == "go-redis" {
+		c := redis.NewFailoverClient(&redis.FailoverOptions{
+			MasterName: "mymaster", SentinelAddrs: sentinels,
+			ReadTimeout: 3 * time.Second, DialTimeout: 15 * time.Second,
+		})
+		push = func(number string) error { return c.RPush(ctx, list, number).Err() }
+	} else {
+		c, err := rueidis.NewClient(rueidis.ClientOption{
+			InitAddress: sentinels,
+			Sentinel: rueidis.SentinelOption{
+				MasterSet: "mymaster", Dialer: net.Dialer{Timeout: 3 * time.Second, KeepAlive: time.Second},
+			},
+		})
+		if err != nil {
+			log.Fatal(err)
+		}
+		push = func(number string) error { return c.Do(ctx, c.B().Rpush().Key(list).Element(number).Build()).Error() }
+	}
+	var last atomic.Int64
+	write := func() {
+		for ; ; time.Sleep(10 * time.Millisecond) {
+			number := strconv.FormatInt(last.Add(1), 10)
+			if err := push(number); err != nil {
+				fmt.Println("write failed:", err)
+			} else {
+				fmt.Println("ok", number)
+			}
+		}
+	}
+	for range 3 { // so that some write is usually in flight
+		go write()
+	}
+	write()
+}

@@ -1,0 +1,243 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// goSentinel is the first argument with which this command is a Sentinel client.
+const goSentinel = "go-sentinel"
+
+// sentinelTrial is one thing that happens to the master while all clients write.
+type sentinelTrial struct {
+	name  string
+	cause func(ctx context.Context, master *clustertest.Node) error
+	// planned trials must repeat no write.
+	planned bool
+	// masterLast makes the clients ask the other nodes first. Otherwise they lose their sentinel too.
+	masterLast bool
+}
+
+// runSentinelClients runs the Sentinel clients of six libraries through each trial, at the discovery ports.
+func runSentinelClients(ctx context.Context, o options) (err error) {
+	c, err := o.open(ctx, clustertest.Options{Nodes: o.nodes, Partitions: 1, Discovery: true})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+	transfer := func(ctx context.Context, _ *clustertest.Node) error { return leadInTurn(ctx, c) }
+	stop := func(ctx context.Context, n *clustertest.Node) error { return n.Terminate(ctx) }
+	freeze := func(_ context.Context, n *clustertest.Node) error { return n.Pause() }
+	kill := func(_ context.Context, n *clustertest.Node) error {
+		n.Kill()
+		return nil
+	}
+	ran := 0
+	for _, trial := range []sentinelTrial{
+		{name: "leader transfers", cause: transfer, planned: true},
+		{name: "orderly stop", cause: stop, planned: true, masterLast: true},
+		{name: "orderly stop of the first sentinel", cause: stop, planned: true},
+		{name: "kill", cause: kill},
+		{name: "freeze", cause: freeze, masterLast: true},
+		{name: "freeze of the first sentinel", cause: freeze},
+	} {
+		if len(o.names) > 0 && !slices.Contains(o.names, trial.name) {
+			continue
+		}
+		ran++
+		fmt.Println(trial.name)
+		if err := trial.run(ctx, o, c); err != nil {
+			return fmt.Errorf("%s: %w", trial.name, err)
+		}
+	}
+	if ran < len(o.names) {
+		return fmt.Errorf("not all of %q are trials", o.names)
+	}
+	return nil
+}
+
+// leadInTurn makes each node the leader of the first partition, twice.
+func leadInTurn(ctx context.Context, c *clustertest.Cluster) error {
+	for _, n := range slices.Repeat(c.Nodes(), 2) {
+		id, err := n.ID()
+		if err != nil {
+			return err
+		}
+		transfer := wire.AdminRequest{Op: wire.AdminTransfer, Partition: new(0), Node: id}
+		if err := wait(ctx, "the next leader", func() error { return n.Command(ctx, transfer, nil) }); err != nil {
+			return err
+		}
+		time.Sleep(300 * time.Millisecond) // clients write under each leader
+	}
+	return nil
+}
+
+func findMaster(ctx context.Context, c *clustertest.Cluster) (master *clustertest.Node, err error) {
+	sentinel := redis.NewSentinelClient(&redis.Options{Addr: c.Node(1).Sentinel})
+	defer sentinel.Close()
+	err = wait(ctx, "the master", func() error {
+		addr, err := sentinel.GetMasterAddrByName(ctx, "mymaster").Result()
+		for _, n := range c.Nodes() {
+			if n.Addr == strings.Join(addr, ":") {
+				master = n
+				return nil
+			}
+		}
+		return fmt.Errorf("the sentinel names %q, %v", addr, err)
+	})
+	return master, err
+}
+
+func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, o.limit)
+	defer cancel()
+	if err := c.WaitSettled(ctx); err != nil {
+		return err
+	}
+	master, err := findMaster(ctx, c)
+	if err != nil {
+		return err
+	}
+	sentinels := []string{master.Sentinel}
+	for _, n := range c.Others(master) {
+		sentinels = append(sentinels, n.Sentinel)
+	}
+	if t.masterLast {
+		slices.Reverse(sentinels)
+	}
+	writers, stopWriters, err := startSentinelWriters(o, t.name, sentinels)
+	defer stopWriters()
+	if err != nil {
+		return err
+	}
+
+	if err := awaitWrites(ctx, writers); err != nil {
+		return err
+	}
+	if err := t.cause(ctx, master); err != nil {
+		return err
+	}
+	err = awaitWrites(ctx, writers)
+	survivor := redis.NewClient(&redis.Options{Addr: c.Others(master)[0].Addr})
+	defer survivor.Close()
+	for _, w := range writers {
+		err = errors.Join(err, w.check(ctx, survivor, t.planned))
+	}
+	stopWriters()
+	master.Kill()
+	return errors.Join(err, startAgain(master))
+}
+
+// sentinelWriter is a client that pushes 1, 2, 3, … to a list. It prints "ok N" for each acknowledged write. After an
+// error it continues with the next number, so only its library repeats anything.
+type sentinelWriter struct{ library, list, log string }
+
+// startSentinelWriters passes each client its library's name, its list and the sentinels. Always call stop.
+func startSentinelWriters(o options, trial string, sentinels []string) (all []sentinelWriter, stop func(), err error) {
+	var cleanups []func()
+	stop = func() {
+		for _, cleanup := range slices.Backward(cleanups) {
+			cleanup()
+		}
+		cleanups = nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return nil, stop, err
+	}
+	dir, err := os.MkdirTemp("", "vegadb-sentinel-")
+	if err != nil {
+		return nil, stop, err
+	}
+	cleanups = append(cleanups, func() { os.RemoveAll(dir) })
+	for _, p := range []program{
+		{Name: "go-redis", command: []string{self, goSentinel}},
+		{Name: "rueidis", command: []string{self, goSentinel}},
+		{Name: "ioredis", command: o.script("node/sentinel-writer.mjs")},
+		{Name: "node-redis", command: o.script("node/sentinel-writer.mjs")},
+		{Name: "redis-py", command: o.script("python/sentinel-writer.py")},
+		{Name: "redis-rb", command: o.script("ruby/sentinel-writer.rb")},
+	} {
+		w := sentinelWriter{library: p.Name, list: trial + ":" + p.Name, log: filepath.Join(dir, p.Name)}
+		cmd, err := startClient(o, "", w.log, slices.Concat(p.command, []string{w.library, w.list}, sentinels))
+		if err != nil {
+			return nil, stop, err
+		}
+		cleanups = append(cleanups, func() {
+			killGroup(cmd)
+			cmd.Wait()
+		})
+		all = append(all, w)
+	}
+	return all, stop, nil
+}
+
+var acknowledgement = regexp.MustCompile(`(?m)^ok (\d+)\n`)
+
+// output returns the acknowledged numbers, and the rest of the log.
+func (w sentinelWriter) output() (acknowledged []string, rest string) {
+	text, err := os.ReadFile(w.log)
+	if err != nil {
+		return nil, err.Error()
+	}
+	for _, match := range acknowledgement.FindAllSubmatch(text, -1) {
+		acknowledged = append(acknowledged, string(match[1]))
+	}
+	return acknowledged, string(acknowledgement.ReplaceAll(text, nil))
+}
+
+// awaitWrites waits until each client has completed more writes than it can have had in flight.
+func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
+	before := make([]int, len(writers))
+	for i, w := range writers {
+		acknowledged, _ := w.output()
+		before[i] = len(acknowledged)
+	}
+	return wait(ctx, "a client", func() (err error) {
+		time.Sleep(500 * time.Millisecond) // the logs are long
+		for i, w := range writers {
+			if acknowledged, rest := w.output(); len(acknowledged) < before[i]+30 {
+				err = errors.Join(err, fmt.Errorf("%s completes no writes: %.1000s", w.library, rest))
+			}
+		}
+		return err
+	})
+}
+
+// check compares the client's list with its log.
+func (w sentinelWriter) check(ctx context.Context, c *redis.Client, planned bool) error {
+	acknowledged, rest := w.output()
+	stored, err := c.LRange(ctx, w.list, 0, -1).Result()
+	if err != nil {
+		return err
+	}
+	isStored := map[string]bool{}
+	for _, number := range stored {
+		isStored[number] = true
+	}
+	repeated := len(stored) - len(isStored)
+	lost := 0
+	for _, number := range acknowledged {
+		if !isStored[number] {
+			lost++
+		}
+	}
+	fmt.Printf("  %-10s %5d acknowledged, %d failed, %d repeated, %d lost\n",
+		w.library, len(acknowledged), strings.Count(rest, "write failed:"), repeated, lost)
+	if lost > 0 || (planned && repeated > 0) {
+		return fmt.Errorf("%s has lost %d writes and repeated %d: %.1000s", w.library, lost, repeated, rest)
+	}
+	return nil
+}
