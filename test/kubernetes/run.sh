@@ -60,6 +60,7 @@ refused() {
 	before=$(pod_count)
 	! "${@:2}" || fail "${*:2} was not refused"
 	[[ $(kubectl logs job/vega-shrink-check) == *"$1"* ]] || fail "the refusal does not say: $1"
+	kubectl delete job vega-shrink-check
 	expect "$before" pod_count
 }
 
@@ -157,6 +158,7 @@ fi
 step "shrink to three"
 refused "cluster remove vega-4" upgrade --set replicaCount=3
 refused "cluster remove vega-4" helm rollback vega 2
+helm rollback vega 3 # cancels the refused rollback, which would block upgrades
 client cluster remove vega-4 --wait --within 5m
 client cluster drain vega-3 --wait --within 5m
 refused "cluster remove vega-3" upgrade --set replicaCount=3

@@ -48,14 +48,18 @@ spec:
             - |
               refuse() {
                 echo "Refusing to shrink to {{ $count }}: $1. To override this check and risk data loss, add --no-hooks."
+                {{- if eq $action "rollback" }}
+                echo "Helm now blocks upgrades until a rollback succeeds. To cancel, roll back to the deployed revision in 'helm history'."
+                {{- end }}
                 exit 1
               }
               address='"peer_addr":"({{ $name }}-([0-9]+))\.'
               nodes=$(vega-client --json --timeout 20s cluster nodes)
               if [[ ! $nodes =~ $address ]]; then
-                echo "$nodes"
                 {{- if eq $action "upgrade" }}
                 refuse "the cluster did not list its members"
+                {{- else }}
+                exit 0
                 {{- end }}
               fi
               while read -r node; do
