@@ -67,13 +67,13 @@ func (c *Client) forward(ctx context.Context, cl *call, req *wire.Request, reply
 	return nil
 }
 
-// attemptContext returns the context for one attempt of a call. With rawclient.Patience, the sweeper takes over
+// attemptContext returns the context for one attempt of a call. With rawclient.Extension, the sweeper takes over
 // the deadline.
 func (c *Client) attemptContext(ctx context.Context, cl *call) context.Context {
 	if !cl.raw {
 		return ctx
 	}
-	patience, ok := rawclient.PatienceOf(ctx)
+	extension, ok := rawclient.ExtensionOf(ctx)
 	if !ok {
 		return ctx
 	}
@@ -81,8 +81,8 @@ func (c *Client) attemptContext(ctx context.Context, cl *call) context.Context {
 	deadline, _ := ctx.Deadline()
 	cl.mayExpire = true
 	cl.expires = s.now.Load() + uint32(max(time.Until(deadline), 0)/s.tick) + 1
-	cl.detached.extraTicks = int(patience.Extra / s.tick)
-	return patience.Context
+	cl.detached.extraTicks = int(extension.Extra / s.tick)
+	return extension.Context
 }
 
 func (c *Client) rawCall(partition int, req *wire.Request) *call {
@@ -103,9 +103,9 @@ type detached struct {
 	reply   *wire.Response
 	lane    uint32
 	inOrder bool // later requests must not overtake it, as they do with a large frame
-	// extraTicks is how much longer the call may wait for a node that is alive: see rawclient.PatientReceiver.
+	// extraTicks is how much longer the call may wait for a node that is alive: see sweeper.allowForBulkJob.
 	extraTicks    int
-	behindBulkJob bool // see sweeper.allowForBulkJob
+	behindBulkJob bool
 }
 
 // MaxOrderedBytes is the size of a body up to which the proxies of this module keep the order of requests.
@@ -121,9 +121,6 @@ func (c rawClient) Send(partition int, lane uint32, req *wire.Request, reply *wi
 	cl.dst = reply.Body[:0]
 	cl.detached = detached{
 		client: c.Client, to: to, reply: reply, lane: lane, inOrder: len(req.Body) <= MaxOrderedBytes,
-	}
-	if patient, ok := to.(rawclient.PatientReceiver); ok {
-		cl.detached.extraTicks = int((patient.MaxWait() - c.opts.Timeout) / c.sweeper.tick)
 	}
 	c.sweeper.setTimeout(cl, false)
 	if c.launch(context.Background(), cl) == nil {

@@ -142,7 +142,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	client := cn.link.node.client
 	silent := cn.silent.Load()
 	sharedInUse := false
-	patient := false
+	extended := false
 	unexplained := false
 	alive := cn.reads.Load() != cn.lastSeen
 	cn.mu.Lock()
@@ -153,7 +153,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 		extends := cl.detached.extraTicks > 0 && cl.state == callSent
 		if extends {
 			cl.detached.extraTicks--
-			patient = true
+			extended = true
 		}
 		if cl.position > cn.oldestAnswered || (extends && alive) {
 			cl.expires = now + client.sweeper.timeoutTicks
@@ -174,7 +174,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	}
 	cn.mu.Unlock()
 	wake(late)
-	if unexplained || (patient && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
+	if unexplained || (extended && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
 		cn.sendProbe()
 	}
 	if busy {

@@ -49,28 +49,22 @@ type Holder interface{ raw() API }
 // Of returns the internal side of a client.
 func Of(h Holder) API { return h.raw() }
 
-// PatientReceiver is a Receiver whose request may take longer than the client's timeout.
-type PatientReceiver interface {
-	// MaxWait returns how long the request may wait for a node that still answers other requests or a PING.
-	MaxWait() time.Duration
-}
-
-// Patience does for the attempts of Forward what PatientReceiver does for Send. No attempt starts after the
-// context's deadline, but one that has started may outlast it.
-type Patience struct {
+// Extension lets the attempts of Forward outlast the context's deadline behind a bulk job, as those of Send do. No
+// attempt starts after that deadline.
+type Extension struct {
 	Context context.Context // cancels such an attempt
 	Extra   time.Duration
 }
 
-type patienceKey struct{}
+type extensionKey struct{}
 
-// WithPatience returns a context for Forward, which also needs a deadline.
-func WithPatience(ctx context.Context, p Patience) context.Context {
-	return context.WithValue(ctx, patienceKey{}, p)
+// WithExtension returns a context for Forward, which also needs a deadline.
+func WithExtension(ctx context.Context, e Extension) context.Context {
+	return context.WithValue(ctx, extensionKey{}, e)
 }
 
-// PatienceOf returns the argument of WithPatience.
-func PatienceOf(ctx context.Context) (p Patience, ok bool) {
-	p, ok = ctx.Value(patienceKey{}).(Patience)
-	return p, ok
+// ExtensionOf returns the argument of WithExtension.
+func ExtensionOf(ctx context.Context) (e Extension, ok bool) {
+	e, ok = ctx.Value(extensionKey{}).(Extension)
+	return e, ok
 }

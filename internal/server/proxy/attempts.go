@@ -324,7 +324,7 @@ func (p *partitionRequest) Run() {
 		}
 	}
 	f.conn.awaitHandover(f.probeKeys)
-	p.sendPatiently()
+	p.sendBehindBulkJobs()
 	p.chargeReply()
 	f.conn.post(p)
 }
@@ -344,10 +344,10 @@ func (p *partitionRequest) send(deadline time.Time) {
 		return
 	}
 	if f.ownDeadline || f.isRESP {
-		extra := max(p.MaxWait()-cluster.RequestTimeout(), p.extraWait())
+		extra := p.extraWait()
 		// A write whose attempt times out cannot be repeated here, and a bulk job may begin during that attempt.
 		if extra > 0 || (f.isRESP && f.waiter == nil && p.req.Writes()) {
-			ctx = rawclient.WithPatience(ctx, rawclient.Patience{Context: ctx, Extra: extra})
+			ctx = rawclient.WithExtension(ctx, rawclient.Extension{Context: ctx, Extra: extra})
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline)

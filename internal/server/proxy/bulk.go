@@ -37,8 +37,8 @@ func (p *partitionRequest) extraWait() time.Duration {
 	return c.bulkWait()
 }
 
-// sendPatiently calls send, and calls it again while the request runs out of time behind a bulk job.
-func (p *partitionRequest) sendPatiently() {
+// sendBehindBulkJobs calls send, and calls it again while the request runs out of time behind a bulk job.
+func (p *partitionRequest) sendBehindBulkJobs() {
 	f := p.parent
 	timeout := f.conn.cluster.RequestTimeout()
 	deadline := f.deadline
@@ -63,24 +63,14 @@ func (p *partitionRequest) sendPatiently() {
 	}
 }
 
-// MaxWait implements rawclient.PatientReceiver. The node decides how long a script may run.
-func (p *partitionRequest) MaxWait() time.Duration {
-	f := p.parent
-	timeout := f.conn.cluster.RequestTimeout()
-	isScript := func(c request.Command) bool { return c.Spec.IsScript() }
-	if f.program == nil || !slices.ContainsFunc(f.program.Commands, isScript) {
-		return timeout
-	}
-	const runs = 2 // the first one often ends with a conflict
-	return timeout + runs*f.conn.proxy.Live.Current().BulkTimeout
-}
-
 // renewDeadline gives a script time for retries if its node has let the attempt last far beyond the deadline.
 // Otherwise any change of a leader during a bulk job would end in an unknown outcome.
 func (p *partitionRequest) renewDeadline() {
 	f := p.parent
 	timeout := f.conn.cluster.RequestTimeout()
-	if wait := p.MaxWait(); wait > timeout && !f.deadline.IsZero() && time.Since(f.deadline) > timeout/2 {
-		f.deadline = f.deadline.Add(wait - timeout)
+	isScript := func(c request.Command) bool { return c.Spec.IsScript() }
+	hasScript := f.program != nil && slices.ContainsFunc(f.program.Commands, isScript)
+	if hasScript && !f.deadline.IsZero() && time.Since(f.deadline) > timeout/2 {
+		f.deadline = time.Now().Add(timeout)
 	}
 }
