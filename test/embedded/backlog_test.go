@@ -45,15 +45,19 @@ func TestBacklog_ACommitMayExceedALogRecordIfAllReplicasHaveTheMemory(t *testing
 
 func TestBacklog_AScriptOnMuchDataOutlastsTheProxyTimeout(t *testing.T) {
 	t.Parallel()
-	// The padding makes the proxy compile the script on a worker.
-	source := "for i = 0, 7 do redis.call('GET', '{a}' .. i) end" + strings.Repeat(" ", 3000) + countingScript
+	// The padding makes the proxy compile the script on a worker. Computing takes no time in a bubble, so the script
+	// reads KEYS[2] slowly, and then runs enough instructions to notice that it has become a bulk job.
+	source := "for i = 0, 7 do redis.call('GET', '{a}' .. i) end redis.call('LLEN', KEYS[2]) for i = 1, 1e5 do end" +
+		strings.Repeat(" ", 3000) + countingScript
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, withSlowKeys(t))
 		router := inprocess.StartRouter(t, cluster.Addrs())
 		run := func(c *resptest.Client) string {
 			key := newSlowKey("{a}")
 			time.AfterFunc(requestTimeout+time.Second, func() { close(key.release) })
-			c.Send("EVAL", source, 1, key.name)
+			early := newSlowKey("{a}")
+			time.AfterFunc(time.Second, func() { close(early.release) })
+			c.Send("EVAL", source, 2, key.name, early.name)
 			return awaitReply(c)
 		}
 		c := resptest.Dial(t, cluster.Addrs()[0])
