@@ -93,7 +93,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	net.must(err)
 	for _, b := range backups {
 		if b.IsDir() {
-			backup.exec("vega-client", "backup", "verify", filepath.Join(backup.volume("backups"), b.Name()))
+			backup.exec("vega-client", "backup", "verify", "/backups/"+b.Name())
 			return
 		}
 	}

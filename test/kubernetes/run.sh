@@ -131,6 +131,7 @@ upgrade --set 'extraArgs={--slowlog-max-len=77}'
 settle 3
 expect $'slowlog-max-len\n77' client CONFIG GET slowlog-max-len
 load_advances 2
+! kubectl logs load | grep repeating || fail "a request failed although every pod stopped in order"
 
 step "grow to five"
 upgrade --set replicaCount=5
@@ -178,7 +179,7 @@ backup=$(kubectl logs job/backup | sed -n 's|.* backed up to /backups/\([^ ]*\).
 # A restore sets keys back, which the checker would rightly report.
 step "check the load's history"
 kubectl exec load -- touch /work/stop
-kubectl logs --follow load
+kubectl logs --follow load | grep -v ' unknown$' # without the checker's progress
 kubectl wait --for jsonpath='{.status.phase}'=Succeeded pod/load --timeout 1m
 
 step "restore"
