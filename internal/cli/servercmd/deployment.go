@@ -114,8 +114,10 @@ func spaced(words []string) string { return strings.TrimRight(" "+strings.Join(w
 // checkFile checks a configuration file that another image reads without being told to.
 func (d *deployment) checkFile(path string) string {
 	// Bitnami's chart mounts such a file, and starts the server with an edited copy.
-	hasOwnFile := slices.ContainsFunc(d.volume.names.Lines, func(l *redisconf.Line) bool { return l.File != "" })
-	if _, err := d.env.ReadFile(path); hasOwnFile || errors.Is(err, fs.ErrNotExist) {
+	readsCopy := slices.ContainsFunc(d.volume.names.Lines, func(l *redisconf.Line) bool {
+		return filepath.Base(l.File) == filepath.Base(path)
+	})
+	if _, err := d.env.ReadFile(path); readsCopy || errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
 	inEffect, _ := d.hasEffectOf("--include", path)

@@ -24,16 +24,17 @@ const products = "redis valkey keydb"
 
 // conventions are those of Bitnami, unless a comment names other images. Read only.
 var conventions = []convention{
-	{"*_PASSWORD", (*deployment).checkPassword},                           // also Red Hat, Ubuntu
-	{"REDIS_HOST_PASSWORD DFLY_requirepass", (*deployment).checkPassword}, // Nextcloud, Dragonfly
+	{"*_PASSWORD", (*deployment).checkPassword},                                         // also Red Hat, Ubuntu
+	{"REDIS_HOST_PASSWORD DFLY_requirepass DFLY_PASSWORD", (*deployment).checkPassword}, // Nextcloud, Dragonfly
 	{"ALLOW_EMPTY_PASSWORD", when(no, (*deployment).checkPassword)},
-	{"*_ACLFILE", (*deployment).checkUsers},
+	{"*_ACLFILE KEYDB_ACL_FILE", (*deployment).checkUsers},
 	{"*_DISABLE_COMMANDS", (*deployment).checkDisabledCommands},
 	{"*_TLS_ENABLED", when(yes, (*deployment).checkTLS)},
 	{"*_TLS_AUTH_CLIENTS", when(yes, (*deployment).checkClientCertificates)},
 	{"*_ALLOW_REMOTE_CONNECTIONS", when(no, (*deployment).checkLoopback)},
 	{"*_PORT_NUMBER", (*deployment).checkPort},
 	{"*_REPLICATION_MODE", when("slave replica", (*deployment).checkCluster)},
+	{"KEYDB_ACTIVE_REPLICA", when(yes, (*deployment).checkCluster)},
 	{"*_NODES *_SENTINEL_QUORUM *_MASTER_SET *_PRIMARY_SET", (*deployment).checkCluster},
 	{"*_AOF_ENABLED", when(yes, (*deployment).checkDurable)},
 	{"*_RDB_POLICY", (*deployment).checkDurable},

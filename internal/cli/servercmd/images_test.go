@@ -16,6 +16,7 @@ func withVariables(variables, args string) *world {
 	w := inImage(strings.TrimSuffix("--loglevel|nothing|"+args, "|"))
 	w.Environ = append(strings.Split(variables, "|"), imageDefaults...)
 	w.files["/password"] = "hunter2\n"
+	w.files["/etc/redis.conf"] = "timeout 9\n"
 	w.files["/empty"] = "\n"
 	return w
 }
@@ -35,6 +36,7 @@ func TestOtherImages_VariableStopsTheStartUntilItIsInEffectOrIgnored(t *testing.
 		{"REDIS_ARGS=--dir testdata", "", "--dir=./testdata"},
 		{"REDIS_DISABLE_COMMANDS=FLUSHDB,FLUSHALL", `--rename-command FLUSHDB ""`, `--rename-command flushall ""`},
 		{"REDIS_ACLFILE=/users.acl", "--requirepass|x", "--aclfile|/users.acl"},
+		{"KEYDB_ACL_FILE=/users.acl", "--requirepass|x", "--aclfile|/users.acl"},
 		{"REDIS_TLS_ENABLED=Yes", "", tls},
 		{"REDIS_TLS_AUTH_CLIENTS=yes", tls, "--tls-client-ca|ca"},
 		{"REDIS_ALLOW_REMOTE_CONNECTIONS=no", "", "--bind|127.0.0.1"},
@@ -42,6 +44,7 @@ func TestOtherImages_VariableStopsTheStartUntilItIsInEffectOrIgnored(t *testing.
 		{"REDIS_REPLICATION_MODE=slave", "", "--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1"},
 		{"REDIS_AOF_ENABLED=yes", `--save ""`, "--appendonly|yes"},
 		{"REDIS_OVERRIDES_FILE=more.conf", "", "--include|more.conf"},
+		{"VALKEY_OVERRIDES_FILE=more.conf", "--include|/etc/redis.conf", "--include|more.conf"},
 	} {
 		t.Run(c.variable, func(t *testing.T) {
 			name, _, _ := strings.Cut(c.variable, "=")
@@ -75,6 +78,8 @@ func TestOtherImages_HarmlessVariablesDoNotStopTheStart(t *testing.T) {
 		"REDIS_AOF_ENABLED=yes|REDIS_TLS_AUTH_CLIENTS=yes|REDIS_DATA_DIR=/only/on/the/host":          "",
 		"REDIS_ARGS=--appendonly yes --appendfsync everysec --loglevel warning --port 6379":          "",
 
+		"REDIS_CONF_FILE=redis.conf":       "--include|/etc/redis.conf", // an edited copy
+		"REDIS_OVERRIDES_FILE=/empty":      "--include|/etc/redis.conf",
 		`REDIS_ARGS=--save ""`:             "",
 		"VALKEY_EXTRA_FLAGS=--history  2h": "--history|2h",
 		"REDIS_PASSWORD=hunter2":           "--user|default|on|>hunter2",
