@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -190,7 +191,9 @@ func (s *Server) stopPorts(ctx context.Context) error {
 // replies. go-redis drops unread replies when it learns of another master, and repeats their commands.
 func (s *Server) awaitLastReply(ctx context.Context) {
 	const timeToRead = 200 * time.Millisecond
-	for len(s.Clients()) > 0 && timeutil.Sleep(ctx, 10*time.Millisecond) {
+	// A client without a login has no writes, and must not keep the others without a master.
+	isLoggedIn := func(c *session.Session) bool { return c.Login.LoadUser() != nil }
+	for slices.ContainsFunc(s.Clients(), isLoggedIn) && timeutil.Sleep(ctx, 10*time.Millisecond) {
 	}
 	timeutil.Sleep(ctx, timeToRead)
 }

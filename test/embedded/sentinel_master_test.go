@@ -158,6 +158,44 @@ func TestSentinel_NamesTheSuccessorAfterTheLastReply(t *testing.T) {
 	})
 }
 
+func TestSentinel_AnonymousClientDoesNotDelayTheSuccessor(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		old, second, _ := m.formWithDiscovery(nil)
+		events := resptest.Dial(t, addrOf(second), "SUBSCRIBE +switch-master")
+		time.Sleep(5 * time.Second)
+		anonymous := resptest.Dial(t, discoveryOf(old))
+		stopped := make(chan error, 1)
+		go func() { stopped <- m.nodes[old].Close(t.Context()) }()
+		for resptest.Match(anonymous.Do("PING"), "+PONG") {
+			time.Sleep(10 * time.Millisecond)
+		}
+		began := time.Now() // the node now waits a second for this client to close its side
+		events.WantNext(resptest.Contains("mymaster"))
+		if took := time.Since(began); took > 700*time.Millisecond {
+			t.Errorf("the successor was named after %v, want no wait for the client", took)
+		}
+		if err := <-stopped; err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func TestSentinel_DiscoveryPortLimitsInputAndOutput(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const discovery = "127.0.0.1:26379"
+		vegadbtest.Start(t, func(c *vegadb.Config) { c.SentinelAddr = discovery })
+		resptest.Dial(t, discovery).Want([]any{"subscribe", "a", 1}, "SUBSCRIBE a b c d e f g h i j k")
+		word := strings.Repeat("x", 10_000)
+		resptest.Dial(t, discovery).Want("-ERR Protocol error...", "AUTH", word, word)
+
+		flood := strings.Repeat(resptest.Inline("PING "+word), 2000)
+		if _, err := resptest.Dial(t, discovery).Write([]byte(flood)); err == nil {
+			t.Error("the server keeps 20 MB of replies for a client without a login, want a disconnect")
+		}
+	})
+}
+
 func TestSentinel_NamesTheFirstLeaderUntilAllNodesAreUpgraded(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		old, _, _ := m.formWithDiscovery(func(_ int, o *node.Options) { o.Cluster.NewestVersion = clusterversion.V2 })

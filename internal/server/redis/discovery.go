@@ -25,6 +25,12 @@ var (
 		maxEventChannels, maxEventChannelName)
 )
 
+// discoveryLimits leave room for one command with all subscriptions.
+func discoveryLimits() resp.Limits {
+	const size = 2 * maxEventChannels * maxEventChannelName
+	return resp.Limits{MaxArgs: 1 + maxEventChannels, MaxBulk: size, MaxQuery: size, MaxInline: size}
+}
+
 // newDiscoveryHandlers returns the handlers of the discovery port by Spec.ID. usual has those of the other ports.
 func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]handler {
 	handlers := map[uint16]handler{

@@ -58,9 +58,7 @@ func (m *UnreadMessages) Dequeue(n int) {
 func (m *UnreadMessages) Wrote(n int) {
 	s := m.session
 	if n > 0 && m.written.Add(int64(n)) > MaxUnreadMessages {
-		s.Closing = true
-		s.abrupt = true
-		s.Shared.Disconnect(s, metrics.ClosedOutputLimit, slowSubscriber)
+		s.dropSlowReader(slowSubscriber)
 	}
 }
 

@@ -69,6 +69,16 @@ func (s *Session) limitOutput(held int) {
 	}
 }
 
+// maxDiscoveryOutput replaces output-limit at sentinel-addr, whose clients need no login.
+const maxDiscoveryOutput = 256 << 10
+
+// dropSlowReader ends the connection without sending the waiting replies.
+func (s *Session) dropSlowReader(why string) {
+	s.Closing = true
+	s.abrupt = true
+	s.Shared.Disconnect(s, metrics.ClosedOutputLimit, why)
+}
+
 // refuseOutput ends the connection after the waiting replies, with the error as the last reply.
 func (s *Session) refuseOutput(err *OutputError) {
 	if s.Closing {
