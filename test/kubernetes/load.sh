@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The load of run.sh, which runs in a pod until /work/stop exists. `vega-client check` verifies that reads and writes
+# The load of run.sh, which runs in a pod until /scratch/stop exists. `vega-client check` verifies that reads and writes
 # are linearizable. Meanwhile this script adds a document every second through the Service, and a search must count them all.
 set -euo pipefail
 fail() { echo "FAIL: $*" >&2 && exit 1; }
@@ -19,12 +19,12 @@ vega-client check --duration 0 --callers 2 --rate 20 &
 checker=$!
 vega-client FT.CREATE documents PREFIX 1 doc: SCHEMA text TEXT
 count=0
-until [[ -e /work/stop ]]; do
+until [[ -e /scratch/stop ]]; do
 	count=$((count + 1))
 	send HSET doc:$count text "hello $count"
 	send FT.SEARCH documents hello LIMIT 0 0
 	[[ $reply == "$count" ]] || fail "the search found $reply documents, want $count"
-	echo $count >>/work/progress
+	echo $count >>/scratch/progress
 	sleep 1
 done
 echo "all $count searches were correct"

@@ -22,7 +22,7 @@ upgrade() { helm upgrade vega $chart --reuse-values "$@" >/dev/null; }
 secret() { kubectl get secret vega-auth -o jsonpath='{.data}'; }
 machine_of() { kubectl get pod "$1" -o jsonpath='{.spec.nodeName}'; }
 pod_count() { kubectl get statefulset vega -o jsonpath='{.spec.replicas}'; }
-searches() { kubectl exec load -- tail -n 1 /work/progress; }
+searches() { kubectl exec load -- tail -n 1 /scratch/progress; }
 searches_reach() { (($(searches) >= $1)); }
 has_members() { [[ $(client --json cluster nodes | grep -vc '"state":"removed"') == "$1" ]]; }
 
@@ -108,7 +108,7 @@ spec:
         - {name: VEGA_PASSWORD, valueFrom: {secretKeyRef: {name: vega-auth, key: password}}}
       resources: {requests: {cpu: 100m}}
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-      volumeMounts: [{name: script, mountPath: /script}, {name: work, mountPath: /work}]
+      volumeMounts: [{name: script, mountPath: /script}, {name: work, mountPath: /scratch}]
 END
 kubectl wait --for condition=Ready pod/load --timeout 5m
 eventually searches
@@ -178,7 +178,7 @@ backup=$(kubectl logs job/backup | sed -n 's|.* backed up to /backups/\([^ ]*\).
 
 # A restore sets keys back, which the checker would rightly report.
 step "check the load's history"
-kubectl exec load -- touch /work/stop
+kubectl exec load -- touch /scratch/stop
 kubectl logs --follow load | grep -v ' unknown$' # without the checker's progress
 kubectl wait --for jsonpath='{.status.phase}'=Succeeded pod/load --timeout 1m
 
