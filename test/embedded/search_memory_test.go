@@ -136,7 +136,8 @@ func (s searcher) importUntilFull() {
 func TestSearch_AnswersAfterAFastImportAndARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 3, func(c *vegadb.Config) { c.MemoryLimit = searchMemoryLimit })
+		// Each leader always admits one bundle of 64 KiB. The index of all three must fit into a quarter of the limit.
+		cluster := startThreeNodes(t, 3, func(c *vegadb.Config) { c.MemoryLimit = 3 * searchMemoryLimit })
 		c := newSearcher(t, cluster.Addrs()[0], 0)
 		c.expect("OK", createNumbers)
 		c.importUntilFull()

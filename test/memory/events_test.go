@@ -35,6 +35,7 @@ var events = []struct {
 	{"router", (*row).router, true},
 	{"index", (*row).newIndex, false},
 	{"split", (*row).split, true},
+	{"late-split", (*row).lateSplit, true},
 	{"grow", (*row).grow, true},
 }
 
@@ -197,8 +198,14 @@ func (r *row) newIndex(t *testing.T) {
 	c.Want("+OK", "FT.DROPINDEX index")
 }
 
-// split halves a partition. A full node has no room for the copy, so keys are deleted until it just fits.
+// split splits a partition, and immediately fills the nodes again.
 func (r *row) split(t *testing.T) {
+	r.splitOnce(t)
+	must(t, r.startWriters(within(t), t, r.bytes, false)())
+}
+
+// splitOnce halves a partition. A full node has no room for the copy, so keys are deleted until it just fits.
+func (r *row) splitOnce(t *testing.T) {
 	c := r.dial(t)
 	ctx := within(t)
 	before, err := r.Status(ctx)
@@ -215,6 +222,16 @@ func (r *row) split(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+// lateSplit pauses a follower during a split, so that it must copy the keys while it catches up.
+func (r *row) lateSplit(t *testing.T) {
+	leader, err := r.Leader(within(t), 0)
+	must(t, err)
+	follower := r.Others(leader)[1] // the writers use the first node
+	must(t, follower.Pause())
+	r.splitOnce(t)
+	must(t, follower.Resume())
 	must(t, r.startWriters(within(t), t, r.bytes, false)())
 }
 

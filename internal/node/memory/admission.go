@@ -99,10 +99,14 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	if g.Computed > 0 {
 		pending += l.computed.Load()
 	}
+	proposedByAll := l.proposed.Load()
+	if l.Usage.IndexBytes() > 0 { // the other replicas' nodes may lead partitions with as many writes in flight
+		proposedByAll *= int64(max(len(a.group.Replicas()), 1))
+	}
 	switch {
 	case l.Usage.UnderPressure(), l.awaitsExpiry(), farOver(l.Usage) && l.Evictor.CanEvict():
 		return r, errFreeing
-	case l.awaitsIndexes(l.proposed.Load()):
+	case l.awaitsIndexes(proposedByAll):
 		return r, errIndexing
 	case pending > 0 && l.Usage.Data()+pending > limit+Slack(limit):
 		return r, wal.BusyError("the writes in progress may use up memory-limit; try again, or raise it")

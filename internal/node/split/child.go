@@ -82,10 +82,17 @@ func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 // startLate fills the child's table, saves it, and then starts its replica. It returns false if the node closes.
 func (s *Splitter) startLate(a *applied) bool {
 	if !a.Filled {
+		a.child.Table.FreeGarbage() // of an early copy that was too late
+		pending := pendingCopy{
+			budget: s.Partitions.Limiter.Usage.Budget(), child: a.child.Table, expected: a.parent.Table.Stats().Data / 2,
+		}
+		pending.expected = min(pending.expected, pending.budget.Room()) // a guess must not make a cache evict
 		err := a.Fill(a.child.Table, func() error {
+			pending.update()
 			a.SetDuplicateBytes(a.child.Table.Stats().Data)
 			return s.Context.Err()
 		})
+		pending.end()
 		if err != nil {
 			if s.Context.Err() == nil {
 				s.Fatal("copy the entries of a new partition", err)

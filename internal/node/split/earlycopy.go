@@ -23,6 +23,7 @@ type earlyCopy struct {
 	command.Split
 	parent, child *partition.Partition
 	previous      *earlyCopy // gets memory first; nil: none. Used by the copy's goroutine
+	expectedBytes int64      // of the copy. Used by its goroutine
 
 	cancel   context.CancelFunc
 	admitted chan struct{} // closed when the copy no longer waits for memory
@@ -151,12 +152,15 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	}
 	defer c.parent.Locked(func(*statemachine.Group) { c.parent.Splits.AbortMirror(m) })
 	steps := copySteps{ctx, c.parent, m, snapshot.NewDutyCycle(time.Now)}
+	pending := pendingCopy{budget: s.Partitions.Limiter.Usage.Budget(), child: c.child.Table, expected: c.expectedBytes}
 	for more := true; more && err == nil; {
+		pending.update()
 		err = steps.do(func() { more = m.Scan() })
 		if err == nil && m.Pending() > 0 {
 			err = steps.copyChanged()
 		}
 	}
+	pending.end()
 	for err == nil {
 		began := time.Now()
 		err = steps.copyChanged()

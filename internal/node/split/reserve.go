@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -56,7 +57,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	mayExceedLimit := func() bool { return s.blocksRepair(c) && need <= budget.Room() }
 	for warned := false; !s.fits(need) && !mayExceedLimit(); {
 		if time.Since(measuredAt) >= measureEvery {
-			need = c.measure(ctx)
+			need = c.measure(ctx, budget.Limited())
 			measuredAt = time.Now()
 			continue
 		}
@@ -69,6 +70,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 			return false
 		}
 	}
+	c.expectedBytes = need
 	s.Loop.DoAndWait(func() {
 		if c.ownsChild {
 			c.reservedBytes = need
@@ -77,6 +79,26 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	})
 	return ctx.Err() == nil
 }
+
+// pendingCopy counts the part of a copy that is not made yet against the budget, so that writes cannot take its memory.
+type pendingCopy struct {
+	budget   *footprint.Budget
+	child    *store.Table
+	expected int64 // bytes of the whole copy
+	counted  int64
+}
+
+// update is called before each step of the copy.
+func (p *pendingCopy) update() {
+	if !p.budget.Limited() {
+		return
+	}
+	left := max(p.expected-p.child.Stats().Data, 0)
+	p.budget.AddTables(left - p.counted)
+	p.counted = left
+}
+
+func (p *pendingCopy) end() { p.budget.AddTables(-p.counted) }
 
 // blocksRepair reports whether a node of the partition is down or leaves. Its replica cannot be
 // replaced before the split has ended, and that is more urgent than the memory limit.
@@ -89,16 +111,20 @@ func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 }
 
 // measure returns the bytes that the copies will take. Large collections take none, because both
-// tables share them.
-func (c *earlyCopy) measure(ctx context.Context) int64 {
+// tables share them. But a replica that lags or restarts copies them too, so the worst case includes them.
+func (c *earlyCopy) measure(ctx context.Context, worstCase bool) int64 {
 	p := c.parent
 	var moves func(key []byte) bool
 	p.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
 	var copied, all int64
 	add := func(e *store.Entry) {
-		all += int64(len(e.Key)+entryOverhead) + e.Bytes()
+		bytes := int64(len(e.Key)+entryOverhead) + e.Bytes()
+		all += bytes
+		if !worstCase {
+			bytes = int64(len(e.Key) + entryOverhead + len(e.Value))
+		}
 		if moves(e.Key) {
-			copied += int64(len(e.Key) + entryOverhead + len(e.Value))
+			copied += bytes
 		}
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
