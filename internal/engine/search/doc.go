@@ -21,7 +21,7 @@
 // A cut takes the noted keys from the trackers, and reads them into the index (local.go). Until the next cut, the
 // first write to a document pins its old value. So a query sees the index and the documents at the same moment, and
 // holds no lock that a writer needs. Searches share a cut if it is new enough for them, and then run in parallel.
-// When a slow query holds up the next cut, it copies what it still needs from the index, forks the trackers, and
+// When a slow query holds up the next cut, it copies its columns from the index, forks the trackers, and
 // unlocks the index (cut.go). It can do so only after it has found and scored its matches. Until then, other
 // searches overtake it with a small index of the changed documents (overtake.go).
 //
