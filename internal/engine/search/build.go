@@ -22,6 +22,7 @@ type build struct {
 	advancedAt    time.Time // of a scan
 	// isEstablished is set once the index has been complete. Then it is never freed for lack of memory.
 	isEstablished bool
+	probationEnd  time.Time // the index is not established before this
 
 	obstacle error    // why the last step could do nothing
 	failure  *failure // nil: the index is not freed
@@ -55,6 +56,9 @@ const (
 	stallTimeout = 30 * time.Second
 	// firstRetry is the pause after a build has failed in a container that was short of memory.
 	firstRetry = 5 * time.Second
+	// probation is the time after a node's start for which an index that has never fitted stays new. It may only
+	// seem complete: a ready node can still lack its last log entries, or the outcome of a large transaction.
+	probation = 30 * time.Second
 
 	// codeIndexing is the error code of an unfinished index. After LOADING, which 0.2.0 uses, libraries repeat the
 	// whole pipeline with its writes.
@@ -275,12 +279,16 @@ func (x *localIndex) publish() {
 // from the leaders. So there, a long backlog counts as a build.
 func (x *localIndex) updateBuild(backlog int64) {
 	isStarting := x.data.Node.Starting()
+	if isStarting && x.wasUnproven {
+		x.probationEnd = time.Now().Add(probation)
+	}
 	switch {
-	case x.failure != nil:
-	case isStarting && backlog > keysPerStep:
+	case x.failure != nil, isStarting && backlog > keysPerStep:
 		x.startBuild()
 	case !x.isBehind(false):
 		x.buildingSince = time.Time{}
-		x.isEstablished = x.isEstablished || !isStarting
+		if !isStarting && time.Now().After(x.probationEnd) {
+			x.isEstablished = true
+		}
 	}
 }

@@ -45,7 +45,7 @@ func (s *Service) listUnproven() unproven {
 		if isYoung || x.isRestored || status.isEstablished || x.obsolete.Load() {
 			continue
 		}
-		if old := s.standInLocked(x); old == nil {
+		if old := s.predecessorLocked(x); old == nil {
 			list[x.digest] = 0
 		} else if len(old.args) < len(x.args) {
 			list[x.digest] = len(old.args)

@@ -105,7 +105,7 @@ func (s *Service) reconcile(p *partition.Partition) error {
 	olderIsBuilding := false
 	for _, x := range all {
 		defined[x] = true
-		old := s.standInLocked(x)
+		old := s.predecessorLocked(x)
 		standsIn[old] = true
 		if x.isRestored {
 			x.isQueued.Store(olderIsBuilding)
