@@ -148,7 +148,7 @@ test-memory: ## full servers in real cgroups: is any killed? (RUN=256MiB/three/h
 	$(TEST) -tags memory -count=1 -timeout 0 -v ./test/memory -run 'FullContainer_/$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade
-test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/operations.md describes it (FROM=3a7ece03; Linux, root, iproute2)
+test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/upgrade.md describes it (FROM=3a7ece03; Linux, root, iproute2)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
 	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \
@@ -162,7 +162,7 @@ test-browser: ## the console and the laboratory in Chromium, every experiment to
 	$(GO) -C test/browser test -count=1 -timeout 30m ./...
 
 .PHONY: test-packaging
-test-packaging: lint-chart ## the release, the alerts in a real Prometheus, every command of docs/operations.md, and the pods for Kubernetes (Debian, root, iproute2, micromamba)
+test-packaging: lint-chart ## the release, the alerts in a real Prometheus, every command of the operations guides, and the pods for Kubernetes (Debian, root, iproute2, micromamba)
 	$(GO) vet -tags release ./test/release
 	$(TEST) -count=1 -timeout 30m -tags release ./test/release
 	@command -v prometheus >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq prometheus; }

@@ -6,7 +6,7 @@
 #   docker compose -f packaging/compose-cluster.yaml kill vega1    # the other two go on
 #
 # Clients need no password. Set one before you publish a port beyond this machine. All three nodes share one machine, so
-# this is for development and tests; docs/operations.md describes a cluster for production.
+# this is for development and tests; docs/deploy.md describes a cluster for production.
 name: vegadb-cluster
 
 x-node: &node

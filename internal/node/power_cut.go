@@ -67,7 +67,7 @@ func (r *recovery) partitionTerms() map[uint32]uint64 {
 
 func (n *Node) notePowerCut(terms map[uint32]uint64) {
 	n.logger.Warn("this node may have lost its newest writes in a power cut: it gets them from other replicas "+
-		"if they have survived there", "see", "docs/operations.md#after-a-power-cut")
+		"if they have survived there", "see", "docs/recovery.md#after-a-power-cut")
 	n.power.LostTerms = terms
 }
 

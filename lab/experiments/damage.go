@@ -69,7 +69,7 @@ func damage() *Experiment {
 			{"internal/cluster/raftgroup/damage.go", "Damage", "decides what a damaged replica may still do"},
 		},
 		Read: []Link{
-			{"When a disk is damaged", "docs/operations.md"},
+			{"When a disk is damaged", "docs/repair.md"},
 			{"Protocol-aware recovery for consensus-based storage (Alagappan et al., 2018)",
 				"https://www.usenix.org/conference/fast18/presentation/alagappan"},
 		},

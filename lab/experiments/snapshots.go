@@ -69,7 +69,7 @@ func snapshots() *Experiment {
 			{"internal/node/datadir/recovery.go", "GroupRecovery.Add", "reads the log after a snapshot"},
 		},
 		Read: []Link{
-			{"What is on the disk", "docs/operations.md"},
+			{"What is on the disk", "docs/sizing.md"},
 			{"Raft, section 7: log compaction", "https://raft.github.io/raft.pdf"},
 		},
 	}

@@ -1,4 +1,4 @@
-# Prometheus watches the cluster of docs/operations.md, which has TLS and users.
+# Prometheus watches the cluster of docs/deploy.md, which has TLS and users.
 #
 #   prometheus --config.file=prometheus.yml
 #

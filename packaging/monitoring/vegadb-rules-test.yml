@@ -16,7 +16,7 @@ tests:
           - exp_labels: {instance: limited, severity: ticket}
             exp_annotations:
               summary: "limited has used more than 80 % of memory-limit; past it writes are refused"
-              runbook: docs/operations.md#size-the-machine
+              runbook: docs/sizing.md
 
   - interval: 15s
     input_series: # two nodes see the same three partitions without a leader, a third one is cut off and knows nothing of it
@@ -31,7 +31,7 @@ tests:
           - exp_labels: {job: vegadb, severity: page}
             exp_annotations:
               summary: "3 partitions have no leader: their keys are not served"
-              runbook: docs/operations.md#run-a-cluster
+              runbook: docs/deploy.md
       - {eval_time: 5m, alertname: VegaDBPartitionsWithoutLeader, exp_alerts: []}
 
   - interval: 15s
@@ -46,7 +46,7 @@ tests:
           - exp_labels: {job: vegadb, severity: page}
             exp_annotations:
               summary: "a transaction across partitions has locked keys for 20 s: requests for them fail"
-              runbook: docs/operations.md#monitoring
+              runbook: docs/monitoring.md
       - {eval_time: 2m, alertname: VegaDBTransactionPending, exp_alerts: []}
 
   - interval: 15s
@@ -60,7 +60,7 @@ tests:
           - exp_labels: {job: vegadb, instance: a, severity: page}
             exp_annotations:
               summary: "a does not answer"
-              runbook: docs/operations.md#troubleshooting
+              runbook: docs/errors.md
 
   - interval: 1m
     input_series: # one certificate is good for 20 days, one for 10
@@ -73,7 +73,7 @@ tests:
           - exp_labels: {instance: a, port: peer, severity: ticket}
             exp_annotations:
               summary: "a: the certificate of the peer port expires in 9d 22h 0m 0s"
-              runbook: docs/operations.md#set-up-users-and-tls
+              runbook: docs/security.md
 
   - interval: 1m
     input_series: # the uploads of a have stopped; b catches up after a short outage
@@ -87,7 +87,7 @@ tests:
           - exp_labels: {instance: a, severity: page}
             exp_annotations:
               summary: "the archive lacks the last 5m 0s of the writes at a"
-              runbook: docs/operations.md#a-continuous-archive
+              runbook: docs/backups.md#a-continuous-archive
 
   - interval: 1m
     input_series: # the archive loses an object in minute 5
@@ -100,7 +100,7 @@ tests:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
               summary: "a has found a gap in the archive: run vega-client backup verify"
-              runbook: docs/operations.md#a-continuous-archive
+              runbook: docs/backups.md#a-continuous-archive
       - {eval_time: 70m, alertname: VegaDBArchiveGap, exp_alerts: []}
 
   - interval: 1h
@@ -115,7 +115,7 @@ tests:
           - exp_labels: {cluster: stopped, severity: ticket}
             exp_annotations:
               summary: "the latest backup of cluster stopped is 1d 7h 0m 0s old"
-              runbook: docs/operations.md#nightly-backups
+              runbook: docs/backups.md#nightly-backups
 
   - interval: 15s
     input_series: # an old gap is no news
@@ -127,7 +127,7 @@ tests:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
               summary: "a has lost records of the change log: undo and change feeds need another replica for them"
-              runbook: docs/operations.md#undo-a-mistake
+              runbook: docs/undo.md
       - {eval_time: 20m, alertname: VegaDBHistoryGap, exp_alerts: []}
 
   - interval: 15s
@@ -142,7 +142,7 @@ tests:
           - exp_labels: {instance: a, net: archive, severity: page}
             exp_annotations:
               summary: "archive does not work on a: vega-client cluster status says why, and what to do"
-              runbook: docs/operations.md#check-the-status
+              runbook: docs/deploy.md#check-the-status
 
   - interval: 1m
     input_series: # every node reports the same difference, from minute 2 until the repair in minute 6
@@ -156,7 +156,7 @@ tests:
           - exp_labels: {job: vegadb, severity: page}
             exp_annotations:
               summary: "the replicas of 2 partitions hold different data: vega-client cluster status names them"
-              runbook: docs/operations.md#replicas-that-differ
+              runbook: docs/repair.md#replicas-that-differ
       - {eval_time: 7m, alertname: VegaDBReplicasDiffer, exp_alerts: []}
 
   - interval: 1m
@@ -171,7 +171,7 @@ tests:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
               summary: "a refuses all logins from an address after too many wrong passwords: its log names the address"
-              runbook: docs/operations.md#set-up-users-and-tls
+              runbook: docs/security.md
       - {eval_time: 10m, alertname: VegaDBLoginsLockedOut, exp_alerts: []}
       - eval_time: 10m
         alertname: VegaDBUsersFileRefused
@@ -179,7 +179,7 @@ tests:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
               summary: "a has not applied its edited users file: vega-client cluster status says why"
-              runbook: docs/operations.md#set-up-users-and-tls
+              runbook: docs/security.md
 
   - interval: 1m
     input_series: # a link is broken from minute 2 to minute 5
@@ -206,4 +206,4 @@ tests:
           - exp_labels: {job: vegadb, instance: db1, severity: page}
             exp_annotations:
               summary: "db1 may have the only copy of acknowledged writes: do not delete its data directory"
-              runbook: docs/operations.md#a-replica-has-halted
+              runbook: docs/recovery.md#a-replica-has-halted

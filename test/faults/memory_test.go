@@ -27,7 +27,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// These tests hold the resident memory of a server below the formula of docs/operations.md. With
+// These tests hold the resident memory of a server below the formula of docs/sizing.md. With
 // -lasting they try more requests, also in transactions and scripts: make test-cluster RUN=Memory_ TIME=1s.
 
 var smallMemory = []string{

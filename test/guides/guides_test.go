@@ -1,7 +1,7 @@
 //go:build unix && (integration || long)
 
 // Package guides follows the pages for newcomers, as a reader would. Package operations does the
-// same for docs/operations.md.
+// same for the operations guides.
 package guides
 
 import (

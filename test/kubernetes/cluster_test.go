@@ -144,7 +144,7 @@ func (p *pod) nodeID() string {
 	return ""
 }
 
-// writeSecrets creates the files of the Secret, as docs/operations.md tells.
+// writeSecrets creates the files of the Secret, as docs/security.md tells.
 func (n *network) writeSecrets() {
 	certs := filepath.Join(n.dir, "certs")
 	secrets := filepath.Join(n.dir, "secrets")

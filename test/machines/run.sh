@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the deb package, installs it on four machines with a real systemd, and follows docs/operations.md there: a secured cluster, a backup, a
+# Builds the deb package, installs it on four machines with a real systemd, and follows the operations guides there: a secured cluster, a backup, a
 # rolling upgrade under load, and the replacement of a dead node. The machines are containers of podman with Debian in them. It needs Debian
 # and root, and takes a few minutes; `make test-packaging` runs every command of the page, but without systemd.
 set -euo pipefail

@@ -1,9 +1,9 @@
-// Package operations runs the commands that docs/operations.md prints, from top to bottom and as
+// Package operations runs the commands of the guides that docs/operations.md lists, exactly as
 // printed, against a cluster of three nodes with users, TLS and certificates for peers
 // (`make test-packaging`). So a command that no longer works fails a test.
 //
-// Every block of the page that begins with ```sh or ```console is run. The output that a console
-// block shows is compared with the real one; ids, times and sizes may differ. Steps in
+// Every ```sh or ```console block is run, in the order that guides_test.go gives. The output of a
+// console block is compared with the real one; ids, times and sizes may differ. Steps in
 // operations_test.go add what the page tells in words, such as a node that dies.
 //
 // A second test installs the previous release, and upgrades it under load with the page's commands

@@ -19,8 +19,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
 )
 
-const page = "../../docs/operations.md"
-
 // waitLimit bounds each command. Only a failure takes so long.
 const waitLimit = 5 * time.Minute
 
@@ -125,7 +123,7 @@ type player struct {
 }
 
 func newPlayer(t *testing.T) *player {
-	p := &player{t: t, blocks: markdown.Read(t, page)}
+	p := &player{t: t, blocks: readGuides(t)}
 	p.w = newWorld(t)
 	realMake, err := exec.LookPath("make")
 	p.w.must(err)
@@ -144,7 +142,7 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 		}
 	}
 	for _, b := range p.blocks {
-		if b.Language != "sh" && b.Language != "console" {
+		if !hasCommands(b) {
 			continue
 		}
 		if b.Heading != heading {
@@ -159,7 +157,7 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 		for _, c := range b.Commands() {
 			p.play(cmp.Or(steps[heading].on, operator), &b, c)
 		}
-		t.Logf("%s:%d %s: %s", filepath.Base(page), b.Line, heading, time.Since(begin).Round(10*time.Millisecond))
+		t.Logf("%s, line %d: %s", heading, b.Line, time.Since(begin).Round(10*time.Millisecond))
 	}
 	finish()
 	for heading := range steps {
@@ -193,7 +191,7 @@ func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 		return nil
 	})
 	if err != nil {
-		p.t.Errorf("%s:%d: the command does not work as printed: %s\n%v", page, b.Line, c.Text, err)
+		p.t.Errorf("%s, line %d: the command does not work as printed: %s\n%v", b.Heading, b.Line, c.Text, err)
 		if !c.Compared {
 			p.t.FailNow()
 		}
@@ -246,7 +244,7 @@ func (p *player) find(heading, language string) *markdown.Block {
 			return &p.blocks[i]
 		}
 	}
-	p.t.Fatalf("%s has no %s block in %q", page, language, heading)
+	p.t.Fatalf("the guides have no %s block in %q", language, heading)
 	return nil
 }
 

@@ -22,7 +22,7 @@ func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 	return from
 }
 
-// docs/operations.md gives these shares.
+// docs/sizing.md gives these shares.
 func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
 	for container, want := range map[int64][5]int64{
 		256:   {154, 32, 16, 8, 4},

@@ -159,7 +159,7 @@ func dataSettings(c *Server) []*Setting {
 			Name: "partitions", Example: "16",
 			Help: "number of partitions, without automatic splits; 0: the cluster decides",
 			Detail: "Leave it out: the cluster then starts with one partition and [splits " +
-				"it](operations.md#split-partitions). Two kinds of node cannot split, and begin with 16: one " +
+				"it](maintenance.md#split-partitions). Two kinds of node cannot split, and begin with 16: one " +
 				"without a peer address on more than 8 CPUs, and one with replicas 1. The number cannot be " +
 				"changed later.",
 			value: intValue(&c.Partitions, 0, 4096),
@@ -168,7 +168,7 @@ func dataSettings(c *Server) []*Setting {
 			Name: "memory-limit", Redis: "maxmemory", Example: "2GiB", Runtime: true,
 			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
 			Detail: "Outside a container, the process can need [more than twice as " +
-				"much](operations.md#the-most-memory-that-a-node-uses). Less than 1 MiB refuses all new data. " +
+				"much](sizing.md#the-most-memory-that-a-node-uses). Less than 1 MiB refuses all new data. " +
 				"In a container or cgroup with a memory limit, the default is up to 75 % of it. In a cluster, writes " +
 				"fail when any replica's node is above its limit.",
 			value: sizeValue(&c.MemoryLimit, 1, maxSize).orZero("none"),
@@ -242,7 +242,7 @@ func peerSettings(c *Server) []*Setting {
 			Name: "cluster-secret-file", Example: "/etc/vegadb/cluster.secret",
 			Help: "file with the secret that all nodes of a cluster share; created if it does not exist",
 			Detail: "It has 64 hexadecimal digits. A node with `join` needs a copy, which `vega-client cluster " +
-				"token` prints. The secret [does not encrypt](operations.md#who-is-a-peer).",
+				"token` prints. The secret [does not encrypt](security.md#who-is-a-peer).",
 			value: stringValue{&c.ClusterSecretFile, "file"},
 		},
 		{
@@ -501,7 +501,7 @@ func processSettings(c *Server) []*Setting {
 			Name: "otlp-endpoint", Example: "http://127.0.0.1:4318",
 			Help: "OpenTelemetry collector that gets traces; empty for none",
 			Detail: "Commands that take 100 ms or more become spans, and those that a " +
-				"client traces ([how](operations.md#traces)). Metrics are at `/metrics`.",
+				"client traces ([how](monitoring.md#traces)). Metrics are at `/metrics`.",
 			value: stringValue{&c.OTLPEndpoint, "url"},
 		},
 		{

@@ -23,13 +23,13 @@ func (h *Health) judgeHistories(v *View) {
 			}
 		}
 		h.because(Degraded, "node %s has halted replicas that contradict their leaders (%s), and may have the only "+
-			"copy of acknowledged writes: keep its data directory, and see docs/operations.md#a-replica-has-halted",
+			"copy of acknowledged writes: keep its data directory, and see docs/recovery.md#a-replica-has-halted",
 			n.Name, groups)
 	}
 	slices.Sort(setBack)
 	for _, id := range slices.Compact(setBack) {
 		h.because(Degraded, "node %s was set back to an old copy of its data directory, and is refused: "+
-			"follow docs/operations.md#a-node-was-set-back before you stop a node or delete data", v.Name(id))
+			"follow docs/recovery.md#a-node-was-set-back before you stop a node or delete data", v.Name(id))
 	}
 }
 
@@ -50,7 +50,7 @@ func (h *Health) judgePowerCuts(v *View) {
 			advice = "start it, or give up these writes with vega-client cluster remove " + awaited.Name + " --force"
 		}
 		h.because(Unavailable, "after a power cut, %s must wait for node %s, which may have the newest writes: "+
-			"%s (docs/operations.md#after-a-power-cut)", partitionList(waiting), awaited.Name, advice)
+			"%s (docs/recovery.md#after-a-power-cut)", partitionList(waiting), awaited.Name, advice)
 	}
 }
 

@@ -58,7 +58,7 @@ func (r *refusals) recent(now time.Time) (text string, found bool) {
 
 // MetaHaltedText explains why a node with a halted replica of the meta group is not ready.
 const MetaHaltedText = "this node's replica of the meta group has halted, because it contradicts its leader: " +
-	"keep the data directory, ask another node for the status, and see docs/operations.md#a-replica-has-halted"
+	"keep the data directory, ask another node for the status, and see docs/recovery.md#a-replica-has-halted"
 
 // Detached returns the reason why clients should not be sent to this node: it was removed from its cluster,
 // or is cut off, which means that its probes fail. It returns "" if the node is fine. The node still

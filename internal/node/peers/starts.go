@@ -171,11 +171,11 @@ func (s *Starts) Abstains() bool {
 
 // setBackButNeededText replaces SetBackText at a peer with halted replicas. It belongs to the peer protocol.
 const setBackButNeededText = "this node was set back to an old copy of its data directory, and the cluster has " +
-	"gone on without some writes: keep it running for now, and see docs/operations.md#a-replica-has-halted"
+	"gone on without some writes: keep it running for now, and see docs/recovery.md#a-replica-has-halted"
 
 // SetBackText explains to the operator of a refused node what has happened, and what to do.
 const SetBackText = "this node was set back to an old copy of its data directory, so it has forgotten votes and " +
-	"writes: follow docs/operations.md#a-node-was-set-back before you stop it or delete anything"
+	"writes: follow docs/recovery.md#a-node-was-set-back before you stop it or delete anything"
 
 // SetBack returns the ids of the members that this node refuses, in no order, and its own if a peer refuses it.
 func (s *Starts) SetBack() (ids []string) {

@@ -173,7 +173,7 @@ func (s *Supervisor) keepHalted(st *raftgroup.Status) {
 	}
 	s.Logger.Error("a replica has halted, because its committed entries contradict its leader's: "+
 		"it may have the only copy of acknowledged writes, so do not delete this data directory",
-		"group", st.Group, "commit", st.Commit, "see", "docs/operations.md#a-replica-has-halted")
+		"group", st.Group, "commit", st.Commit, "see", "docs/recovery.md#a-replica-has-halted")
 	if err := s.Dir.MarkHalted(st.Group); err != nil {
 		s.Logger.Error("cannot record that a replica has halted: copy the data directory before a restart", "err", err)
 	}

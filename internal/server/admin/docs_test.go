@@ -25,7 +25,10 @@ func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {
 	for _, m := range regexp.MustCompile(`# TYPE (vegadb_\w+) (\w+)`).FindAllStringSubmatch(metrics, -1) {
 		types[m[1]] = m[2]
 	}
-	for _, file := range []string{"docs/operations.md", "packaging/monitoring/vegadb-rules.yml", "packaging/monitoring/grafana-dashboard.json"} {
+	for _, file := range []string{
+		"docs/monitoring.md", "docs/sizing.md", "docs/standby.md", "docs/undo.md",
+		"packaging/monitoring/vegadb-rules.yml", "packaging/monitoring/grafana-dashboard.json",
+	} {
 		text, err := os.ReadFile(filepath.Join("..", "..", "..", file))
 		if err != nil {
 			t.Fatal(err)
@@ -49,7 +52,7 @@ const metricsHead = `# Metrics
      go test ./internal/server/admin -run TestMetrics_AreAllDocumented -update -->
 
 Every node exports Prometheus metrics at ` + "`http://127.0.0.1:8343/metrics` (the setting `admin-addr`)" + `. This page lists VegaDB's own; cluster metrics only appear on nodes with peers.
-See [Monitoring](operations.md#monitoring) for ready-made alerts and a Grafana dashboard. The router has [its own metrics](router.md#deployment-and-monitoring).
+See [Monitoring](monitoring.md) for ready-made alerts and a Grafana dashboard. The router has [its own metrics](router.md#deployment-and-monitoring).
 
 Names that end in ` + "`_total` are counters, histograms are marked, and all others are gauges." + `
 

@@ -109,7 +109,7 @@ func handleLatencyDoctor(s *frontEnd, _ call) {
 	last := &all[len(all)-1]
 	s.out.Verbatim("txt", fmt.Sprintf(
 		"Commands that have taken 100 ms or more: %d. The longest took %d ms. The last one was %s at %s"+
-			". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/operations.md.",
+			". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/monitoring.md.",
 		len(all), longest(all), last.Command, time.UnixMilli(last.At).UTC().Format(time.RFC3339)))
 }
 

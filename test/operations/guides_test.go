@@ -1,0 +1,76 @@
+//go:build operations
+
+package operations
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
+)
+
+// guides are the pages in docs whose commands run here.
+var guides = []string{
+	"install.md", "sizing.md", "security.md", "deploy.md", "monitoring.md", "backups.md",
+	"maintenance.md", "upgrade.md", "standby.md", "errors.md", "undo.md", "recovery.md", "repair.md",
+}
+
+// order lists the headings that have commands. Each section works on the cluster that the earlier
+// ones have left.
+var order = []string{
+	"Install",
+	"Start and stop",
+	"Start a cluster",
+	"Connect applications",
+	"Certificates",
+	"Check the status",
+	"Remove a node",
+	"Planned maintenance",
+	"Replace a dead node",
+	"Recover from the last copy",
+	"Rolling upgrade",
+	"Settings and users of all nodes",
+	"Rotate a password",
+	"Replace a lost password",
+	"Monitoring",
+	"The console",
+	"Back up and restore",
+	"Nightly backups",
+	"Restore",
+	"A continuous archive",
+	"A standby cluster",
+	"Switch to the standby",
+	"After the loss of a site",
+	"Check and repair",
+	"Verify that replicas are equal",
+	"Replicas that differ",
+	"Undo a mistake",
+}
+
+// readGuides returns the blocks of all guides, in the order in which they run.
+func readGuides(t *testing.T) []markdown.Block {
+	var blocks []markdown.Block
+	for _, guide := range guides {
+		blocks = append(blocks, markdown.Read(t, "../../docs/"+guide)...)
+	}
+	slices.SortStableFunc(blocks, func(a, b markdown.Block) int {
+		return slices.Index(order, a.Heading) - slices.Index(order, b.Heading)
+	})
+	return blocks
+}
+
+func hasCommands(b markdown.Block) bool {
+	return b.Language == "sh" || b.Language == "console"
+}
+
+func TestOrder_ListsExactlyTheSectionsWithCommands(t *testing.T) {
+	var headings []string
+	for _, b := range readGuides(t) {
+		if hasCommands(b) {
+			headings = append(headings, b.Heading)
+		}
+	}
+	if got := slices.Compact(headings); !slices.Equal(got, order) {
+		t.Errorf("the guides have commands in\n%q, but order lists\n%q", got, order)
+	}
+}
