@@ -13,13 +13,16 @@ import (
 // different are commands that VegaDB has, but with a difference that some applications notice.
 // docs/redis-compatibility.md has the details.
 var different = map[string]string{
-	"wait":                    "returns immediately, because a write is confirmed only when a majority has it",
-	"monitor":                 "shows the commands of one node",
-	"client|pause":            "concerns the clients of one node",
-	"slowlog|get":             "has arguments only if slowlog-log-slower-than is below 100000",
-	"debug":                   "does not exist",
-	"swapdb":                  "not at the Redis Cluster port",
-	"cluster|countkeysinslot": "counts the keys of one node",
+	"wait":            "counts the followers of the partitions that the connection has written to",
+	"waitaof":         "counts the followers of the partitions that the connection has written to",
+	"fcall":           "resets the local variables of its library after each call",
+	"fcall_ro":        "resets the local variables of its library after each call",
+	"object|idletime": "can answer too little: read docs/redis-compatibility.md before you rely on it",
+	"object|freq":     "returns an error",
+	"monitor":         "shows the commands of one node",
+	"client|pause":    "pauses the Redis clients of all nodes and routers, but no native clients",
+	"slowlog|get":     "shows values only if slowlog-log-slower-than is below 100000",
+	"swapdb":          "is refused in transactions, in scripts and at the Redis Cluster port",
 }
 
 // renamed looks for commands that rename-command has changed or removed.
