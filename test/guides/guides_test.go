@@ -78,16 +78,6 @@ func TestGuides_GoExamplesAreRealTests(t *testing.T) {
 	}
 }
 
-func TestGuides_ReadmeStaysShort(t *testing.T) {
-	text, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if words := len(strings.Fields(string(text))); words > 1000 {
-		t.Errorf("the README has %d words, want at most 1,000", words)
-	}
-}
-
 // outputPattern matches the output that a page shows. A line "…" stands for any lines.
 func outputPattern(lines []string) *regexp.Regexp {
 	pattern := ""

@@ -1,0 +1,79 @@
+package archtest
+
+import (
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// wordLimits are the most words that the pages of a pattern may have together, as wc -w counts them.
+var wordLimits = map[string]int{
+	"README.md":          1000,
+	"docs/operations.md": 200, // only an index
+}
+
+func TestGuides_StayWithinTheirWordLimits(t *testing.T) {
+	for pattern, limit := range wordLimits {
+		words := 0
+		for _, text := range readPages(t, pattern) {
+			words += len(strings.Fields(text))
+		}
+		if words > limit {
+			t.Errorf("%s has %d words, want at most %d", pattern, words, limit)
+		}
+	}
+}
+
+func TestChangelog_EachReleaseFitsOnAPage(t *testing.T) {
+	const limit = 600
+	changelog := readPages(t, "CHANGELOG.md")["CHANGELOG.md"]
+	for entry := range strings.SplitSeq(changelog, "\n## ") {
+		if words := strings.Fields(entry); len(words) > limit {
+			t.Errorf("the entry %s has %d words, want at most %d", words[0], len(words), limit)
+		}
+	}
+}
+
+var (
+	codeBlock = regexp.MustCompile("(?s)```.*?```")
+	// hexWord leaves out the ids of timelines, which follow an @.
+	hexWord = regexp.MustCompile(`[^@\w]([0-9a-f]{7,12}|[0-9a-f]{40})\b`)
+)
+
+func TestGuides_NameReleasesInsteadOfCommits(t *testing.T) {
+	for page, text := range readPages(t, "README.md", "CHANGELOG.md", "docs/*.md") {
+		if page == "docs/performance.md" {
+			continue // it names the builds that were measured
+		}
+		prose := codeBlock.ReplaceAllString(text, "")
+		for _, match := range hexWord.FindAllStringSubmatch(prose, -1) {
+			word := match[1]
+			if strings.ContainsAny(word, "abcdef") && strings.ContainsAny(word, "0123456789") {
+				t.Errorf("%s names the commit %s: name a release instead", page, word)
+			}
+		}
+	}
+}
+
+// readPages returns the texts of the files that match the patterns, by their paths in the module.
+func readPages(t *testing.T, patterns ...string) map[string]string {
+	t.Helper()
+	module := os.DirFS(root)
+	pages := map[string]string{}
+	for _, pattern := range patterns {
+		paths, err := fs.Glob(module, pattern)
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("no page matches %s (%v)", pattern, err)
+		}
+		for _, path := range paths {
+			text, err := fs.ReadFile(module, path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pages[path] = string(text)
+		}
+	}
+	return pages
+}
