@@ -103,7 +103,7 @@ const diagramStyle = `
 .run .soft { fill: var(--soft); } .run .note { fill: var(--client); } .run .bad { fill: var(--bad); }
 .run .lane { stroke: var(--line); stroke-width: 2; } .run .leads { stroke: var(--good); stroke-width: 5; }
 .run .down { stroke: var(--bad); stroke-dasharray: 2 6; }
-.run .message { stroke: var(--node); marker-end: url(#tip); opacity: .75; }
+.run .message { fill: none; stroke: var(--node); marker-end: url(#tip); opacity: .75; }
 .run .lost { stroke: var(--bad); stroke-dasharray: 3 3; }
 .run circle, #tip { fill: var(--node); } .run .row { fill: transparent; } .run .row:hover { fill: var(--now); }
 .run .network { fill: var(--odd); opacity: .15; } .run .broken { fill: var(--bad); opacity: .15; }
@@ -134,6 +134,7 @@ func (r *Result) SVG() string {
 		text("who", laneX(node), 18, fmt.Sprint("node ", node), 10)
 	}
 	rowY := map[int]int{}
+	taken := obstacles{}
 	next := 0
 	for row, i := range rows {
 		for ; next <= i; next++ {
@@ -165,19 +166,21 @@ func (r *Result) SVG() string {
 			continue
 		}
 		fmt.Fprintf(&texts, `<circle cx="%d" cy="%d" r="3.5"/>`, x, y)
+		taken[s.node] = append(taken[s.node], float64(y))
 		if s.changed || row == len(rows)-1 {
 			text("", x+9, y-2, s.state.Text, 24)
 			text("soft", x+9, y+12, s.state.Detail, 24)
 		}
 		if s.kind == messageStep {
-			line("message", laneX(s.from), max(rowY[s.cause], firstRow-rowHeight/2), x, y)
+			a := arrow{from: s.from, to: s.node, top: max(rowY[s.cause], firstRow-rowHeight/2), bottom: y}
+			fmt.Fprintf(&lines, `<path class="message" d="%s"/>`+"\n", taken.route(a).path())
 		}
 		for _, p := range s.lost {
 			if !isRoutine(p.message) {
-				end := x + (laneX(p.to)-x)/5
-				line("lost", x, y, end, y+20)
+				end := x + (laneX(p.to)-x)/17 // Short and steep, to stay clear of the other arrows.
+				line("lost", x, y, end, y+23)
 				fmt.Fprintf(&texts, `<text class="bad" x="%d" y="%d">×<title>lost on its way to node %d: %s`+
-					`</title></text>`, end-4, y+25, p.to, html.EscapeString(fmt.Sprint(p.message)))
+					`</title></text>`, end-4, y+28, p.to, html.EscapeString(fmt.Sprint(p.message)))
 			}
 		}
 	}

@@ -1,6 +1,8 @@
 package simulator
 
 import (
+	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -70,5 +72,49 @@ func TestRun_ReportsWhereANodePanics(t *testing.T) {
 	result := Run(plan, newForgetful)
 	if result.Rule != RuleNoPanic || !strings.Contains(result.Detail, "simulator_test.go:") {
 		t.Errorf("got %q (%s), want a panic with its place", result.Rule, result.Detail)
+	}
+}
+
+// broadcaster passes each request to all other nodes.
+type broadcaster struct{ forgetful }
+
+func (*broadcaster) Start(int)             {}
+func (*broadcaster) Receive(int, int, any) {}
+func (b *broadcaster) Request(node int, request any) {
+	for _, peer := range allNodes(b.world.Nodes()) {
+		if peer != node {
+			b.world.Send(node, peer, request)
+		}
+	}
+}
+
+func TestSVG_KeepsTheArrowsOfABroadcastApart(t *testing.T) {
+	for _, sender := range allNodes(5) {
+		plan := Plan{Nodes: 5, Ticks: 2, Events: []Event{{At: 1, Kind: Request, Nodes: []int{sender}}}}
+		svg := Run(plan, func(w *World) System { return &broadcaster{forgetful{world: w}} }).SVG()
+		paths := strings.Split(svg, `class="message" d="`)[1:]
+		if len(paths) != 4 {
+			t.Fatalf("node %d has %d arrows, want 4", sender, len(paths))
+		}
+		onLane := map[int][]float64{}
+		for _, path := range paths {
+			var x1, y1, cx, cy, x2, y2 float64
+			if _, err := fmt.Sscanf(path, "M%f %fQ%f %f %f %f", &x1, &y1, &cx, &cy, &x2, &y2); err != nil {
+				t.Fatal(err)
+			}
+			for _, node := range allNodes(5) {
+				part := (float64(laneX(node)) - x1) / (x2 - x1)
+				if part <= 0 || part > 1 {
+					continue
+				}
+				y := y1 + 2*part*(cy-y1) + part*part*(y1-2*cy+y2)
+				for _, other := range onLane[node] {
+					if gap := math.Abs(y - other); gap < 7 {
+						t.Errorf("two arrows from node %d are %.0f pixels apart at node %d", sender, gap, node)
+					}
+				}
+				onLane[node] = append(onLane[node], y)
+			}
+		}
 	}
 }
