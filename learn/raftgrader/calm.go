@@ -66,13 +66,13 @@ func (c *cluster) checkCalm(n *node) {
 // Finish is called if the run has reached its time limit.
 func (c *cluster) Finish() {
 	switch p := c.calm; {
+	case c.finish != nil:
+		c.finish(c)
 	case c.scripted:
 		if c.unanswered > 0 {
 			c.Fail(RuleReadAnswer, "The leader's messages were lost for a moment, and it never answered the read. "+
 				"It must ask again, and must commit an entry of its term even if no client writes.")
 		}
-	case p.leader == 0 && c.elections == 0:
-		c.Fail(RuleElect, "In %d ticks, no node started an election. Tick must count down a timeout.", c.Now())
 	case p.leader == 0:
 		c.Fail(RuleElect, "After %d ticks without a fault, there is no leader that all nodes follow. They have "+
 			"started %d elections. Does every attempt have a new, random timeout? Does a candidate try again?",

@@ -36,20 +36,27 @@ type node struct {
 	votes map[int]int           // by term
 	last  map[lateCopy]envelope // the last message of each kind and peer, except refusals of entries
 
-	waited     int    // ticks since the election timer had to restart
-	waitReason string // why it had to
-	echoes     int    // empty Appends in answer to a confirmation, since the log or the commit index changed
-	hasSaved   bool
-	executed   map[string]protocol.Reply // by the data of the write
-	heartbeat  map[int]int               // by peer: ticks since the node, as a leader, sent it a heartbeat
-	replies    map[int]*peerReplies      // by peer, in the current term
+	timer     timer
+	inherited int // the last index of the log when the node became the leader
+	echoes    int // empty Appends in answer to a confirmation, since the log or the commit index changed
+	hasSaved  bool
+	executed  map[string]protocol.Reply // by the data of the write
+	silence   map[stream]int            // ticks since the node, as a leader, sent such a message
+	replies   map[int]*peerReplies      // by peer, in the current term
+}
+
+// stream is the messages of one kind to one peer.
+type stream struct {
+	kind raft.Kind
+	to   int
 }
 
 // peerReplies is what a node has received from one peer in one term.
 type peerReplies struct {
 	voted    bool
-	matched  int // the highest confirmed index
-	lastSent int // the step in which the newest message was sent
+	answered bool // an Append
+	matched  int  // the highest confirmed index
+	lastSent int  // the step in which the newest message was sent
 }
 
 // envelope is a message on the network.
@@ -72,6 +79,12 @@ type (
 	}
 	// emptyAppend delivers an Append that any leader may send, although the student's leader may never do so.
 	emptyAppend struct{ from int }
+	// distraction delivers a message that is no reason to restart a timer.
+	distraction struct {
+		kind       raft.Kind
+		from       int
+		termsAhead int // of the receiver
+	}
 )
 
 func (timeout) String() string    { return "its election timer runs out" }
@@ -84,6 +97,10 @@ func (l lateCopy) String() string {
 
 func (e emptyAppend) String() string {
 	return fmt.Sprintf("the grader sends an Append without entries for node %d", e.from)
+}
+
+func (d distraction) String() string {
+	return fmt.Sprintf("the grader sends a message for node %d", d.from)
 }
 
 func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
@@ -109,7 +126,7 @@ func (c *cluster) Start(id int) {
 	n := c.nodes[id]
 	state := n.seen.State // Until step 13, the grader is a perfect disk.
 	state.Log = slices.Clone(state.Log)
-	n.waited = raft.ElectionTicks
+	n.timer.mustRestart("started")
 	n.hasSaved = false
 	n.executed = map[string]protocol.Reply{}
 	n.replies = map[int]*peerReplies{}
@@ -184,9 +201,17 @@ func (c *cluster) Tick(id int) {
 }
 
 func (c *cluster) tick(n *node) {
-	n.waited++
+	n.timer.required.age++
+	n.timer.allowed.age++
 	c.observe(n, raft.Message{}, n.Node.Tick)
-	c.checkHeartbeats(n)
+	if n.Role != raft.Leader {
+		c.checkOverdue(n)
+		return
+	}
+	c.checkSilence(n, raft.Heartbeat, "heartbeat", RuleHeartbeats)
+	if c.parts.Replication != nil {
+		c.checkSilence(n, raft.Append, "Append", RuleAppends)
+	}
 }
 
 func (c *cluster) Receive(from, to int, message any) {
@@ -197,6 +222,9 @@ func (c *cluster) Receive(from, to int, message any) {
 		replies.lastSent = max(replies.lastSent, m.step)
 		if m.Kind == raft.VoteReply && m.OK {
 			replies.voted = true
+		}
+		if m.Kind == raft.AppendReply {
+			replies.answered = true
 		}
 		if m.Kind == raft.AppendReply && m.OK {
 			replies.matched = max(replies.matched, m.Index)
@@ -229,6 +257,10 @@ func (c *cluster) Request(id int, request any) {
 			c.Note("%v", m)
 			c.Receive(leader.ID, id, envelope{m, c.steps})
 		}
+	case distraction:
+		m := raft.Message{Kind: request.kind, From: request.from, To: id, Term: n.Term + request.termsAhead}
+		c.Note("%v", m)
+		c.Receive(m.From, id, envelope{m, c.steps})
 	case proposal:
 		c.propose(n, string(request))
 	case write:

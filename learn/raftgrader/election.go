@@ -1,13 +1,19 @@
 package raftgrader
 
-import "github.com/prakashpandey/vegadb/learn/raft"
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
 
 // checkElection checks one step against the rules of step 11. Only the first failure of a run is reported, so
 // causes are checked before their effects.
 func (c *cluster) checkElection(n *node, in raft.Message) {
 	c.checkTerm(n, in)
-	if in.Kind == 0 && n.Term > n.seen.Term {
+	if n.Term > max(n.seen.Term, in.Term) {
 		c.checkNewElection(n)
+	} else if in.Kind != 0 {
+		n.followTimer(in, c.leaders[n.Term])
 	}
 	c.checkVotes(n, in)
 	c.checkRole(n, in)
@@ -27,7 +33,7 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 			c.Fail(RuleOlderTerm, "Node %d is in term %d, but acted on %v.", n.ID, old.Term, in)
 		}
 		for _, m := range n.sent {
-			if m.OK {
+			if m.OK || m.Kind == raft.ConfirmReply {
 				c.Fail(RuleOlderTerm, "Node %d answered %v with %v.", n.ID, in, m)
 			}
 		}
@@ -37,19 +43,19 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 func (c *cluster) checkNewElection(n *node) {
 	c.elections++
 	if n.seen.Role == raft.Leader {
-		c.Fail(RuleKeepLeader, "Node %d led term %d, and started an election against itself.", n.ID, n.seen.Term)
+		c.Fail(RuleKeepLeading, "Node %d led term %d, and started an election against itself.", n.ID, n.seen.Term)
 	}
-	if n.waited < raft.ElectionTicks-1 { // It does not matter whether a timer counts the first tick.
-		c.Fail(RuleWait, "Node %d started an election only %d ticks after it %s. Did its timer restart then?",
-			n.ID, n.waited, n.waitReason)
+	c.checkTimeout(n)
+	if n.Term != n.seen.Term+1 {
+		c.Fail(RuleCampaign, "Node %d went from term %d to term %d.", n.ID, n.seen.Term, n.Term)
 	}
-	n.startWaiting("started the previous one")
-}
-
-// startWaiting records an event at which the node's election timer must restart.
-func (n *node) startWaiting(reason string) {
-	n.waited = 0
-	n.waitReason = reason
+	for _, peer := range n.Peers() {
+		asksPeer := func(m raft.Message) bool { return m.Kind == raft.VoteRequest && m.To == peer }
+		if !slices.ContainsFunc(n.sent, asksPeer) {
+			c.Fail(RuleCampaign, "Node %d started the election of term %d, and sent no VoteRequest to node %d. "+
+				"It may need that vote, because any other node may be down.", n.ID, n.Term, peer)
+		}
+	}
 }
 
 func (c *cluster) checkVotes(n *node, in raft.Message) {
@@ -77,9 +83,6 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 					n.ID, n.Role, n.Term, show(n.Log), m)
 			}
 		case m.Kind == raft.VoteReply && m.OK:
-			if n.votes[n.Term] == 0 {
-				n.startWaiting("granted a vote")
-			}
 			vote(m.To)
 			if in.Kind == raft.VoteRequest && !upToDate {
 				logs(RuleUpToDate, "voted for")
@@ -108,16 +111,16 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 				"Refusals, duplicates and votes of earlier terms do not count.", n.ID, n.Term, votes, c.Nodes())
 		}
 		c.leaders[n.Term] = n.ID // Two majorities overlap, so RuleOneVote ensures that it is the only one.
-		n.heartbeat = map[int]int{}
+		n.silence = map[stream]int{}
 	}
 	if n.Role == raft.Candidate && c.isMajority(votes) {
 		c.Fail(RuleWin, "Node %d has the votes of %d of %d nodes, and is still a candidate.", n.ID, votes, c.Nodes())
 	}
-	if n.seen.Role == raft.Leader && n.Role != raft.Leader {
-		n.startWaiting("stopped being the leader")
+	if n.seen.Role == raft.Leader && n.Role != raft.Leader && n.Term == n.seen.Term {
+		c.Fail(RuleKeepLeading, "Node %d led term %d, and is now a %v in the same term. No other node can lead "+
+			"that term, so the cluster has to wait for an election.", n.ID, n.Term, n.Role)
 	}
 	if in.Kind == raft.Heartbeat && in.Term == n.Term {
-		n.startWaiting("got a heartbeat")
 		if n.Role != raft.Follower || n.Leader != in.From {
 			c.Fail(RuleFollow, "Node %d got %v from node %d. It is now a %v, and its Leader is %d.",
 				n.ID, in, in.From, n.Role, n.Leader)
@@ -130,8 +133,8 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 	for _, m := range n.sent {
 		if (m.Kind == raft.Heartbeat || m.Kind == raft.Append) && n.Role != raft.Leader {
 			c.Fail(RuleOnlyLeader, "Node %d is a %v, and sent %v.", n.ID, n.Role, m)
-		} else if m.Kind == raft.Heartbeat {
-			n.heartbeat[m.To] = 0
+		} else if n.Role == raft.Leader {
+			n.silence[stream{m.Kind, m.To}] = 0
 		}
 	}
 }
@@ -140,16 +143,13 @@ func (n *node) becameLeader() bool {
 	return n.Role == raft.Leader && (n.seen.Role != raft.Leader || n.seen.Term != n.Term)
 }
 
-// checkHeartbeats is called after each tick.
-func (c *cluster) checkHeartbeats(n *node) {
-	if n.Role != raft.Leader {
-		return
-	}
+// checkSilence is called after each tick of a leader, for a kind of message that it must send regularly.
+func (c *cluster) checkSilence(n *node, kind raft.Kind, name, rule string) {
 	for _, peer := range n.Peers() {
-		n.heartbeat[peer]++
-		if ticks := n.heartbeat[peer]; ticks > raft.HeartbeatTicks+1 {
-			c.Fail(RuleHeartbeats, "Node %d leads, and has sent no heartbeat to node %d for %d ticks.",
-				n.ID, peer, ticks)
+		s := stream{kind, peer}
+		n.silence[s]++
+		if ticks := n.silence[s]; ticks > raft.HeartbeatTicks+1 {
+			c.Fail(rule, "Node %d leads, and has sent no %s to node %d for %d ticks.", n.ID, name, peer, ticks)
 		}
 	}
 }

@@ -63,6 +63,25 @@ func (c *cluster) checkReplication(n *node, in raft.Message) {
 			}
 		}
 	}
+	if in.Kind == raft.Append && in.Term == n.Term {
+		c.checkAcceptance(n, in)
+	}
+}
+
+// checkAcceptance finds a follower that does less with an Append than it must.
+func (c *cluster) checkAcceptance(n *node, in raft.Message) {
+	if in.PrevIndex > n.seen.LastIndex() || n.seen.Log[in.PrevIndex].Term != in.PrevTerm {
+		return
+	}
+	last := in.PrevIndex + len(in.Entries)
+	if last > n.LastIndex() || !slices.Equal(n.Log[in.PrevIndex+1:last+1], in.Entries) {
+		c.Fail(RuleAccept, "Node %d had the log %s and got %v, which fits that log. It now has %s.",
+			n.ID, show(n.seen.Log), in, show(n.Log))
+	}
+	if want := min(in.Commit, last); n.Commit < want {
+		c.Fail(RuleAdoptCommit, "Node %d got %v, which shows that the logs are equal up to index %d. Its commit "+
+			"index is %d, and should be %d. That holds even if no entry is new.", n.ID, in, last, n.Commit, want)
+	}
 }
 
 func (c *cluster) checkLeaderLog(n *node) {
@@ -73,6 +92,7 @@ func (c *cluster) checkLeaderLog(n *node) {
 		c.leaderLogs[n.Term] = slices.Clone(n.Log)
 	}
 	if n.becameLeader() {
+		n.inherited = n.seen.LastIndex()
 		c.checkCompleteness(n)
 	}
 	for _, m := range n.sent {
@@ -87,6 +107,11 @@ func (c *cluster) checkLeaderLog(n *node) {
 		fits := m.PrevIndex >= 0 && end <= len(n.Log)
 		if !fits || n.Log[m.PrevIndex].Term != m.PrevTerm || !slices.Equal(m.Entries, n.Log[m.PrevIndex+1:end]) {
 			c.Fail(RuleSendOwnLog, "Node %d has the log %s, and sent %v.", n.ID, show(n.Log), m)
+		}
+		if m.PrevIndex < n.inherited && !n.repliesOf(m.To).answered {
+			c.Fail(RuleFirstGuess, "Node %d was elected with the last index %d, and sent %v to node %d, which has "+
+				"refused nothing in this term. Most followers have those entries. Does Lead set every guess?",
+				n.ID, n.inherited, m, m.To)
 		}
 	}
 }

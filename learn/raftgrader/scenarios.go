@@ -16,6 +16,8 @@ type scenario struct {
 	plans      []simulator.Plan
 	scripted   bool // only the clocks of leaders run, so the plan decides who starts an election
 	showDamage bool // after a commit that breaks RuleCommitOwnTerm, continue until the entry is lost
+
+	finish func(*cluster) // replaces the usual checks at the end of a run
 }
 
 func (s scenario) build(parts raft.Parts) simulator.Build {
@@ -25,13 +27,19 @@ func (s scenario) build(parts raft.Parts) simulator.Build {
 // Grade tests the given parts, which must include those of the earlier steps. It returns the first failure,
 // shrunk, or nil. The simplest runs come first.
 func Grade(parts raft.Parts) *simulator.Result {
-	scenarios := []scenario{{plans: []simulator.Plan{{Nodes: 3, Calm: calmTicks}}}}
-	if parts.Reads != nil {
-		scenarios = append(scenarios, lostConfirmation(), oldConfirmation())
-	} else if parts.Replication != nil {
-		scenarios = append(scenarios, figure8(), secondLeadership(), staleSuffix(), longAbsence())
+	perfectNetwork := scenario{plans: []simulator.Plan{{Nodes: 3, Calm: calmTicks}}}
+	scenarios := []scenario{loneNode(), perfectNetwork}
+	random := randomFaults(parts)
+	switch {
+	case parts.Reads != nil:
+		scenarios = append(scenarios, lostConfirmation(), oldConfirmation(), bareMajority(read{}), random)
+	case parts.Replication != nil:
+		scenarios = append(scenarios, figure8(), secondLeadership(), staleSuffix(), longAbsence(),
+			bareMajority(proposal("a")), random)
+	default:
+		scenarios = append(scenarios, random, distractions())
 	}
-	for _, s := range append(scenarios, randomFaults(parts)) {
+	for _, s := range scenarios {
 		if failure := simulator.Find(s.plans, s.build(parts)); failure != nil {
 			return failure
 		}
@@ -92,6 +100,50 @@ func randomFaults(parts raft.Parts) (s scenario) {
 		s.plans = append(s.plans, plan)
 	}
 	return s
+}
+
+// loneNode lets a node time out again and again, with no messages that could affect its timer.
+func loneNode() scenario {
+	events := []simulator.Event{event(1, simulator.Crash, 2, 3)}
+	const ticks = (maxRepeats + 1) * longestTimeout
+	plan := simulator.Plan{Nodes: 3, Ticks: ticks, Events: events, Fixed: true}
+	return scenario{plans: []simulator.Plan{plan}, finish: func(*cluster) {}} // No leader can be elected.
+}
+
+// distractions keeps sending a node one kind of message. If that restarts its timer, the node never times out.
+func distractions() (s scenario) {
+	for _, d := range []distraction{
+		{kind: raft.VoteRequest}, // with an empty log
+		{kind: raft.VoteRequest, termsAhead: 1},
+		{kind: raft.VoteRequest, termsAhead: -1},
+		{kind: raft.VoteReply},
+		{kind: raft.AppendReply, termsAhead: 1},
+		{kind: raft.Heartbeat, termsAhead: -1},
+	} {
+		d.from = 2
+		plan := simulator.Plan{Nodes: 3, Ticks: 3 * longestTimeout, Calm: calmTicks, Fixed: true}
+		plan.Events = []simulator.Event{event(1, simulator.Crash, 2, 3)}
+		for at := 2; at < plan.Ticks; at += raft.ElectionTicks / 2 {
+			plan.Events = append(plan.Events, request(at, 1, d))
+		}
+		s.plans = append(s.plans, plan)
+	}
+	return s
+}
+
+// bareMajority gives the leader a request while as many nodes are down as the cluster tolerates.
+func bareMajority(content any) scenario {
+	events := []simulator.Event{event(1, simulator.Crash, 2, 5), request(1, 1, timeout{}), request(10, 1, content)}
+	plan := simulator.Plan{Nodes: 5, Ticks: 10 + raft.RequestTicks, Events: events, Fixed: true}
+	finish := func(c *cluster) {
+		const advice = "Three of five nodes are running, and that is a majority. Does the leader count itself?"
+		if n := c.nodes[1]; c.unanswered > 0 {
+			c.Fail(RuleReadAnswer, "Node 1 never answered the read. %s", advice)
+		} else if n.Commit < n.LastIndex() {
+			c.Fail(RuleCommit, "Node 1 never committed index %d. %s", n.LastIndex(), advice)
+		}
+	}
+	return scenario{plans: []simulator.Plan{plan}, scripted: true, finish: finish}
 }
 
 // figure8 is figure 8 of the Raft paper, with three nodes. Random faults rarely get that far.

@@ -1,7 +1,10 @@
 package gossip
 
 import (
+	"fmt"
 	"maps"
+	"os"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -11,28 +14,37 @@ import (
 // Each mistake is a switch in the second solution below. The grader of its part must name the broken rule.
 var mistakes = []struct {
 	part       int
+	number     int // of the rule on the page
 	name, rule string
 }{
-	{1, "gossips with itself", ruleTick},
-	{1, "broadcasts", ruleTick},
-	{1, "always chooses its neighbour", rulePeers},
-	{1, "never replies", ruleReply},
-	{1, "answers replies", ruleQuiet},
-	{2, "ignores the state in a reply", ruleLast},
-	{2, "takes the value that arrived last", ruleLast},
-	{2, "lets its own write win", ruleLast},
-	{2, "does not break ties", ruleTie},
-	{3, "replaces all versions in Put", ruleKeep},
-	{3, "numbers a write from the client's vector", ruleKeep},
-	{3, "takes a node's later write as newer", ruleKeep},
-	{3, "keeps replaced versions in a merge", ruleReplace},
-	{3, "compares with > instead of >=", ruleReplace},
-	{3, "keeps duplicates", ruleOnce},
-	{3, "leaves replaced writes out of a vector", ruleVector},
-	{4, "adds the totals in a merge", ruleMerge},
-	{4, "overwrites the totals in a merge", ruleMerge},
-	{4, "subtracts from the total that was added", ruleMerge},
-	{4, "gets the sign of a subtraction wrong", ruleCount},
+	{1, 1, "gossips with itself", ruleTick},
+	{1, 1, "broadcasts", ruleTick},
+	{1, 1, "always chooses its neighbour", rulePeers},
+	{1, 2, "never replies", ruleReply},
+	{1, 2, "answers replies", ruleQuiet},
+
+	{2, 2, "sends a write immediately", ruleQuiet},
+	{2, 3, "ignores the state in a reply", ruleLast},
+	{2, 4, "takes the value that arrived last", ruleLast},
+	{2, 4, "lets its own write win", ruleLast},
+	{2, 5, "does not break ties", ruleTie},
+	{2, 5, "lets the lower ID win", ruleTie},
+
+	{3, 6, "replaces all versions in Put", ruleKeep},
+	{3, 6, "takes a node's later write as newer", ruleKeep},
+	{3, 6, "keeps replaced versions in a merge", ruleReplace},
+	{3, 6, "compares with > instead of >=", ruleReplace},
+	{3, 7, "keeps duplicates", ruleOnce},
+	{3, 7, "returns only one sibling", ruleKeep},
+	{3, 8, "leaves replaced writes out of a vector", ruleVector},
+	{3, 9, "numbers a write from the client's vector", ruleKeep},
+	{3, 9, "reuses the number of a replaced write", ruleKeep},
+	{3, 9, "writes to a nil vector", simulator.RuleNoPanic},
+
+	{4, 10, "adds the totals in a merge", ruleMerge},
+	{4, 10, "overwrites the totals in a merge", ruleMerge},
+	{4, 10, "subtracts from the total that was added", ruleMerge},
+	{4, 10, "gets the sign of a subtraction wrong", ruleCount},
 }
 
 func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
@@ -45,6 +57,23 @@ func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
 		t.Logf("%s: %s (%d events)", m.name, result.Detail, len(result.Plan.Events))
 		if result.Rule != m.rule {
 			t.Errorf("a solution that %s breaks the rule %q; want %q", m.name, result.Rule, m.rule)
+		}
+	}
+}
+
+func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
+	covered := map[string]bool{}
+	for _, m := range mistakes {
+		covered[fmt.Sprint(m.number)] = true
+	}
+	page, err := os.ReadFile("../README.md")
+	rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(string(page), -1)
+	if len(rules) == 0 {
+		t.Fatalf("found no rules on the page (%v)", err)
+	}
+	for _, rule := range rules {
+		if !covered[rule[1]] {
+			t.Errorf("there is no wrong solution for rule %s", rule[0])
 		}
 	}
 }
@@ -100,11 +129,17 @@ func (o *other) Receive(m Message) {
 
 func (o *other) Set(key, value string, now int) {
 	o.offer(key, Timestamped{value, now, o.node.ID}, o.mistake == "lets its own write win")
+	if o.mistake == "sends a write immediately" {
+		o.Tick()
+	}
 }
 
 func (o *other) offer(key string, w Timestamped, force bool) {
 	old := o.node.State.Timestamped[key]
 	winsTie := w.Time == old.Time && w.Node > old.Node && o.mistake != "does not break ties"
+	if o.mistake == "lets the lower ID win" {
+		winsTie = w.Time == old.Time && w.Node < old.Node
+	}
 	if force || w.Time > old.Time || winsTie {
 		o.node.State.Timestamped[key] = w
 	}
@@ -119,6 +154,9 @@ func (o *other) Get(key string) (values []string, seen Vector) {
 		}
 		seen[v.Node] = max(seen[v.Node], v.Number)
 	}
+	if o.mistake == "returns only one sibling" {
+		values = values[:min(1, len(values))]
+	}
 	return values, seen
 }
 
@@ -129,6 +167,13 @@ func (o *other) Put(key, value string, seen Vector) {
 		seen = maps.Clone(known)
 	case "numbers a write from the client's vector":
 		known = seen
+	case "reuses the number of a replaced write":
+		clear(known)
+		for _, v := range o.node.State.Versions[key] {
+			known[v.Node] = max(known[v.Node], v.Number)
+		}
+	case "writes to a nil vector":
+		seen[o.node.ID] = min(seen[o.node.ID], known[o.node.ID])
 	}
 	o.unite(key, []Version{{value, o.node.ID, known[o.node.ID] + 1, seen}}, false)
 }

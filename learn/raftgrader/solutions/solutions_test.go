@@ -1,6 +1,9 @@
 package solutions
 
 import (
+	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -9,73 +12,110 @@ import (
 )
 
 var mistakes = []struct {
-	step int
-	is   variant
-	rule string
+	step   int
+	number int // of the rule on the step's page
+	is     variant
+	rule   string
 }{
-	{11, "has a fixed timeout", grader.RuleElect},
-	{11, "campaigns only once", grader.RuleElect},
-	{11, "times out as a leader", grader.RuleKeepLeader},
-	{11, "sends no heartbeats", grader.RuleHeartbeats},
-	{11, "does not reset its timer", grader.RuleWait},
-	{11, "keeps its timer when it votes", grader.RuleWait},
-	{11, "keeps its timer when it steps down", grader.RuleWait},
-	{11, "does not vote for itself", grader.RuleRecordVote},
-	{11, "clears its vote at a heartbeat", grader.RuleRecordVote},
-	{11, "votes twice", grader.RuleOneVote},
-	{11, "keeps its vote in a new term", grader.RuleGrantVote},
-	{11, "wants a later term and a longer log", grader.RuleGrantVote},
-	{11, "compares only the length of logs", grader.RuleUpToDate},
-	{11, "compares only the last terms", grader.RuleUpToDate},
-	{11, "sends its term as the last term", grader.RuleDescribeLog},
-	{11, "counts refusals", grader.RuleMajority},
-	{11, "counts a vote twice", grader.RuleMajority},
-	{11, "takes half for a majority", grader.RuleMajority},
-	{11, "keeps the votes of its last election", grader.RuleMajority},
-	{11, "counts votes of an older term", grader.RuleOlderTerm},
-	{11, "follows a stale leader", grader.RuleOlderTerm},
-	{11, "ignores the term of a reply", grader.RuleNewerTerm},
-	{11, "stays the leader in a newer term", grader.RuleNewerTerm},
-	{11, "stays a candidate", grader.RuleFollow},
-	{11, "keeps the old leader", grader.RuleKnowLeader},
+	{11, 1, "keeps its vote in a new term", grader.RuleGrantVote},
+	{11, 1, "ignores the term of a reply", grader.RuleNewerTerm},
+	{11, 1, "stays the leader in a newer term", grader.RuleNewerTerm},
+	{11, 1, "keeps the old leader", grader.RuleKnowLeader},
+	{11, 1, "ignores the messages of later steps", grader.RuleNewerTerm},
+	{11, 1, "drops the message that brings a newer term", grader.RuleGrantVote},
+	{11, 2, "counts votes of an older term", grader.RuleOlderTerm},
+	{11, 2, "follows a stale leader", grader.RuleOlderTerm},
+	{11, 2, "adopts an older term", grader.RuleTermGrows},
+	{11, 2, "restarts its timer for a stale leader", grader.RuleKeepTimer},
+	{11, 3, "campaigns only once", grader.RuleTimeout},
+	{11, 3, "does not vote for itself", grader.RuleRecordVote},
+	{11, 3, "skips a term", grader.RuleCampaign},
+	{11, 3, "asks only the first three nodes", grader.RuleCampaign},
+	{11, 3, "campaigns as a follower", grader.RuleDescribeLog},
+	{11, 3, "keeps its leader when it campaigns", grader.RuleKnowLeader},
+	{11, 3, "campaigns again at a refusal", grader.RuleWait},
+	{11, 4, "has a fixed timeout", grader.RuleNewTimeout},
+	{11, 4, "does not reset its timer", grader.RuleWait},
+	{11, 4, "keeps its timer when it votes", grader.RuleWait},
+	{11, 4, "keeps its timer when it steps down", grader.RuleWait},
+	{11, 4, "starts without a timeout", grader.RuleWait},
+	{11, 4, "keeps its timer when it campaigns", grader.RuleWait},
+	{11, 4, "has timeouts that are too short", grader.RuleWait},
+	{11, 4, "has timeouts that are too long", grader.RuleTimeout},
+	{11, 4, "draws its timeout only once", grader.RuleNewTimeout},
+	{11, 4, "restarts its timer when it refuses a vote", grader.RuleKeepTimer},
+	{11, 4, "restarts its timer at any newer term", grader.RuleKeepTimer},
+	{11, 4, "restarts its timer when it stops being a candidate", grader.RuleKeepTimer},
+	{11, 4, "restarts its timer at a reply", grader.RuleKeepTimer},
+	{11, 5, "clears its vote at a heartbeat", grader.RuleRecordVote},
+	{11, 5, "votes twice", grader.RuleOneVote},
+	{11, 6, "compares only the length of logs", grader.RuleUpToDate},
+	{11, 6, "compares only the last terms", grader.RuleUpToDate},
+	{11, 6, "sends its term as the last term", grader.RuleDescribeLog},
+	{11, 7, "wants a later term and a longer log", grader.RuleGrantVote},
+	{11, 8, "counts refusals", grader.RuleMajority},
+	{11, 8, "counts a vote twice", grader.RuleMajority},
+	{11, 8, "takes half for a majority", grader.RuleMajority},
+	{11, 8, "keeps the votes of its last election", grader.RuleMajority},
+	{11, 8, "does not count its own vote", grader.RuleWin},
+	{11, 8, "does not name itself as the leader", grader.RuleKnowLeader},
+	{11, 9, "times out as a leader", grader.RuleKeepLeading},
+	{11, 9, "sends no heartbeats", grader.RuleHeartbeats},
+	{11, 9, "steps down at a late refusal", grader.RuleKeepLeading},
+	{11, 10, "stays a candidate", grader.RuleFollow},
+	{11, 10, "does not record the leader", grader.RuleFollow},
 
-	{12, "truncates at every message", grader.RuleTruncate},
-	{12, "does not check the previous term", grader.RuleMatching},
-	{12, "appends a duplicate again", grader.RuleMatching},
-	{12, "keeps conflicting entries", grader.RuleHonestAck},
-	{12, "confirms its whole log", grader.RuleHonestAck},
-	{12, "accepts entries of a stale leader", grader.RuleOlderTerm},
-	{12, "looks past the end of its log", simulator.RuleNoPanic},
-	{12, "counts copies of an old entry", grader.RuleCommitOwnTerm},
-	{12, "commits without waiting", grader.RuleCommitMajority},
-	{12, "commits with half of the nodes", grader.RuleCommitMajority},
-	{12, "takes a reply for its whole log", grader.RuleCommitMajority},
-	{12, "remembers what followers had in its last term", grader.RuleCommitMajority},
-	{12, "counts a reply of an older term", grader.RuleCommitMajority},
-	{12, "commits its whole log", grader.RuleFollowerCommit},
-	{12, "lets its commit index go back", grader.RuleCommitGrows},
-	{12, "never goes back", grader.RuleReplicate},
-	{12, "sends only when it has entries", grader.RuleReplicate},
-	{12, "answers every confirmation", simulator.RuleNoFlood},
-	{12, "sends any number of entries", grader.RuleSendOwnLog},
+	{12, 1, "accepts entries of a stale leader", grader.RuleOlderTerm},
+	{12, 1, "counts a reply of an older term", grader.RuleCommitMajority},
+	{12, 2, "appends an entry without its term", grader.RulePropose},
+	{12, 2, "drops uncommitted entries when elected", grader.RuleAppendOnly},
+	{12, 3, "remembers what followers had in its last term", grader.RuleCommitMajority},
+	{12, 3, "never goes back", grader.RuleReplicate},
+	{12, 3, "sends any number of entries", grader.RuleSendOwnLog},
+	{12, 3, "guesses that the followers have nothing", grader.RuleFirstGuess},
+	{12, 3, "goes back past the placeholder", simulator.RuleNoPanic},
+	{12, 4, "sends only when it has entries", grader.RuleAppends},
+	{12, 4, "answers every confirmation", simulator.RuleNoFlood},
+	{12, 4, "sends too rarely", grader.RuleAppends},
+	{12, 5, "does not check the previous term", grader.RuleMatching},
+	{12, 5, "looks past the end of its log", simulator.RuleNoPanic},
+	{12, 6, "truncates at every message", grader.RuleTruncate},
+	{12, 6, "appends a duplicate again", grader.RuleMatching},
+	{12, 6, "keeps conflicting entries", grader.RuleHonestAck},
+	{12, 6, "confirms its whole log", grader.RuleHonestAck},
+	{12, 6, "takes only the first entry", grader.RuleAccept},
+	{12, 6, "keeps the entries after a conflict", grader.RuleMatching},
+	{12, 7, "commits its whole log", grader.RuleFollowerCommit},
+	{12, 7, "lets its commit index go back", grader.RuleCommitGrows},
+	{12, 7, "commits only at a message without entries", grader.RuleAdoptCommit},
+	{12, 8, "counts copies of an old entry", grader.RuleCommitOwnTerm},
+	{12, 8, "commits without waiting", grader.RuleCommitMajority},
+	{12, 8, "commits with half of the nodes", grader.RuleCommitMajority},
+	{12, 8, "takes a reply for its whole log", grader.RuleCommitMajority},
+	{12, 8, "waits for all copies", grader.RuleCommit},
+	{12, 8, "does not count its own copy", grader.RuleCommit},
 
-	{13, "does not save its vote", grader.RuleSaveVote},
-	{13, "saves a vote only with a new term", grader.RuleSaveVote},
-	{13, "saves only votes and entries", grader.RuleSaveTerm},
-	{13, "saves a log only when its length changes", grader.RuleSaveLog},
-	{13, "remembers the log without copying it", grader.RuleSaveLog},
-	{13, "saves after every step", grader.RuleSaveLess},
-	{13, "reads without a quorum", grader.RuleReadQuorum},
-	{13, "accepts an earlier round", grader.RuleReadQuorum},
-	{13, "counts a confirmation twice", grader.RuleReadQuorum},
-	{13, "counts a confirmation of an older term", grader.RuleReadQuorum},
-	{13, "reads before its first commit", grader.RuleReadOwnTerm},
-	{13, "waits for a client's write", grader.RuleReadAnswer},
-	{13, "asks only once", grader.RuleReadAnswer},
-	{13, "executes every attempt", grader.RuleOnce},
-	{13, "recognizes only the last write", grader.RuleOnce},
-	{13, "has one session for all clients", grader.RuleSameReply},
-	{13, "forgets the reply", grader.RuleSameReply},
+	{13, 1, "does not save its vote", grader.RuleSaveVote},
+	{13, 1, "saves a vote only with a new term", grader.RuleSaveVote},
+	{13, 1, "saves only votes and entries", grader.RuleSaveTerm},
+	{13, 1, "saves a log only when its length changes", grader.RuleSaveLog},
+	{13, 1, "remembers the log without copying it", grader.RuleSaveLog},
+	{13, 1, "recovers the log without copying it", grader.RuleSaveLog},
+	{13, 2, "saves after every step", grader.RuleSaveLess},
+	{13, 3, "reads without a quorum", grader.RuleReadQuorum},
+	{13, 3, "accepts an earlier round", grader.RuleReadQuorum},
+	{13, 3, "counts a confirmation twice", grader.RuleReadQuorum},
+	{13, 3, "counts a confirmation of an older term", grader.RuleReadQuorum},
+	{13, 3, "answers an old Confirm", grader.RuleOlderTerm},
+	{13, 3, "waits for all confirmations", grader.RuleReadAnswer},
+	{13, 4, "reads before its first commit", grader.RuleReadOwnTerm},
+	{13, 5, "waits for a client's write", grader.RuleReadAnswer},
+	{13, 6, "asks only once", grader.RuleReadAnswer},
+	{13, 7, "executes every attempt", grader.RuleOnce},
+	{13, 7, "recognizes only the last write", grader.RuleOnce},
+	{13, 8, "has one session for all clients", grader.RuleSameReply},
+	{13, 8, "forgets the reply", grader.RuleSameReply},
+	{13, 9, "waits for a write that its session gave up", grader.RuleSameReply},
 }
 
 func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
@@ -95,6 +135,37 @@ func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
 	}
 }
 
+func TestGrade_NamesTheEventThatRestartedATimer(t *testing.T) {
+	for is, want := range map[variant]string{
+		"restarts its timer when it refuses a vote": "when it refused a vote",
+		"restarts its timer at any newer term":      "when it adopted a newer term",
+		"restarts its timer for a stale leader":     "when it got a message of an older term",
+	} {
+		if failure := grader.Grade(is.parts(11)); failure == nil || !strings.Contains(failure.Detail, want) {
+			t.Errorf("a solution that %s: got %+v, want a failure with %q", is, failure, want)
+		}
+	}
+}
+
+func TestMistakes_CoverEveryRuleOfThePages(t *testing.T) {
+	covered := map[string]bool{}
+	for _, m := range mistakes {
+		covered[fmt.Sprint(m.step, "/", m.number)] = true
+	}
+	for _, folder := range []string{"11-election", "12-replication", "13-raft-store"} {
+		page, err := os.ReadFile("../../" + folder + "/README.md")
+		rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(string(page), -1)
+		if len(rules) == 0 {
+			t.Fatalf("found no rules in %s (%v)", folder, err)
+		}
+		for _, rule := range rules {
+			if !covered[folder[:2]+"/"+rule[1]] {
+				t.Errorf("%s has no wrong solution for rule %s", folder, rule[0])
+			}
+		}
+	}
+}
+
 func TestGrade_ShowsTheLostEntryOfFigure8(t *testing.T) {
 	failure := grader.Grade(variant("counts copies of an old entry").parts(12))
 	if failure == nil || !strings.Contains(failure.Detail, "will overwrite that entry") {
@@ -106,7 +177,16 @@ func TestGrade_AcceptsSolutionsThatAreWrittenDifferently(t *testing.T) {
 	for _, correct := range []struct {
 		step int
 		is   variant
-	}{{11, "correct"}, {12, "correct"}, {12, "appends an empty entry when elected"}, {13, "correct"}} {
+	}{
+		{11, "correct"},
+		{11, "asks for votes again"},
+		{11, "has only three different timeouts"},
+		{11, "restarts its timer at any message of its leader"},
+		{12, "correct"},
+		{12, "appends an empty entry when elected"},
+		{12, "commits only on its timer"},
+		{13, "correct"},
+	} {
 		t.Run(string(correct.is), func(t *testing.T) {
 			t.Parallel()
 			if failure := grader.Grade(correct.is.parts(correct.step)); failure != nil {

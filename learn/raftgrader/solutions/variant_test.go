@@ -1,6 +1,7 @@
 package solutions
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
@@ -15,7 +16,9 @@ type variant string
 func (v variant) parts(step int) raft.Parts {
 	parts := raft.Parts{Election: func(core *raft.Core) raft.Election {
 		e := &election{Core: core, is: v}
-		e.reset()
+		if v != "starts without a timeout" {
+			e.reset()
+		}
 		return e
 	}}
 	if step >= 12 {
@@ -48,14 +51,47 @@ type election struct {
 
 func (e *election) reset() {
 	e.elapsed = 0
-	e.timeout = raft.ElectionTicks
-	if e.is != "has a fixed timeout" {
-		e.timeout += e.Rand.IntN(raft.ElectionTicks)
+	random := e.Rand.IntN(raft.ElectionTicks)
+	switch e.is {
+	case "has a fixed timeout":
+		e.timeout = raft.ElectionTicks
+	case "draws its timeout only once":
+		e.timeout = cmp.Or(e.timeout, raft.ElectionTicks+random)
+	case "has timeouts that are too short":
+		e.timeout = raft.ElectionTicks/2 + random
+	case "has timeouts that are too long":
+		e.timeout = raft.ElectionTicks + random*3/2
+	case "has only three different timeouts":
+		e.timeout = raft.ElectionTicks + random%3*4
+	default:
+		e.timeout = raft.ElectionTicks + random
 	}
+}
+
+// restartsAt reports whether the variant has a further reason to restart its timer.
+func (e *election) restartsAt(m raft.Message) bool {
+	switch e.is {
+	case "restarts its timer when it refuses a vote":
+		return m.Kind == raft.VoteRequest && m.Term >= e.Term
+	case "restarts its timer at any newer term":
+		return m.Term > e.Term
+	case "restarts its timer when it stops being a candidate":
+		return m.Term > e.Term && e.Role == raft.Candidate
+	case "restarts its timer at a reply":
+		return m.Kind == raft.VoteReply && m.Term == e.Term
+	case "restarts its timer for a stale leader":
+		return m.Kind == raft.Heartbeat
+	case "restarts its timer at any message of its leader":
+		return m.From == e.Leader && m.Term == e.Term
+	}
+	return false
 }
 
 func (e *election) Tick() {
 	e.elapsed++
+	if e.is == "asks for votes again" && e.Role == raft.Candidate && e.elapsed == raft.ElectionTicks/2 {
+		e.askForVotes()
+	}
 	if e.Role == raft.Leader && e.is != "times out as a leader" {
 		if e.elapsed >= raft.HeartbeatTicks && e.is != "sends no heartbeats" {
 			e.elapsed = 0
@@ -69,24 +105,54 @@ func (e *election) Tick() {
 	if e.elapsed <= e.timeout || (e.is == "campaigns only once" && e.Role == raft.Candidate) {
 		return
 	}
-	e.reset()
+	e.campaign()
+}
+
+func (e *election) campaign() {
+	if e.is != "keeps its timer when it campaigns" {
+		e.reset()
+	}
 	e.Term++
-	e.Role = raft.Candidate
-	e.Leader = 0
+	if e.is == "skips a term" {
+		e.Term++
+	}
+	if e.is != "campaigns as a follower" {
+		e.Role = raft.Candidate
+	}
+	if e.is != "keeps its leader when it campaigns" {
+		e.Leader = 0
+	}
 	if e.is != "does not vote for itself" {
 		e.Vote = e.ID
 	}
 	if e.is != "keeps the votes of its last election" {
 		e.voters = nil
 	}
+	e.askForVotes()
+}
+
+func (e *election) askForVotes() {
 	request := raft.Message{Kind: raft.VoteRequest, LastIndex: e.LastIndex(), LastTerm: e.Log[e.LastIndex()].Term}
 	if e.is == "sends its term as the last term" {
 		request.LastTerm = e.Term
 	}
-	broadcast(e.Core, request)
+	for _, request.To = range e.Peers() {
+		if request.To <= 3 || e.is != "asks only the first three nodes" {
+			e.Send(request)
+		}
+	}
 }
 
 func (e *election) Step(m raft.Message) {
+	if e.Role != raft.Leader && e.restartsAt(m) {
+		e.reset()
+	}
+	if e.is == "ignores the messages of later steps" && m.Kind > raft.Heartbeat {
+		return
+	}
+	if e.is == "adopts an older term" {
+		e.Term = min(e.Term, m.Term)
+	}
 	ignoresTerm := e.is == "ignores the term of a reply" && m.Kind == raft.VoteReply
 	if m.Term > e.Term && !ignoresTerm {
 		led := e.Role == raft.Leader
@@ -100,15 +166,24 @@ func (e *election) Step(m raft.Message) {
 		if e.is != "keeps its vote in a new term" {
 			e.Vote = 0
 		}
-		keepsTimer := e.is == "keeps its timer when it steps down" || (e.is == "keeps its timer when it votes" && !led)
-		if !keepsTimer {
-			e.reset()
-		} else if led {
+		if led && e.is == "keeps its timer when it steps down" {
 			e.timeout = raft.HeartbeatTicks // as if one countdown served both purposes
+		} else if led {
+			e.reset()
+		}
+		if e.is == "drops the message that brings a newer term" {
+			return
 		}
 	}
 	current := m.Term == e.Term
+	refused := current && m.Kind == raft.VoteReply && !m.OK
 	switch {
+	case refused && e.Role == raft.Leader && e.is == "steps down at a late refusal":
+		e.Role = raft.Follower
+		e.Leader = 0
+		e.reset()
+	case refused && e.Role == raft.Candidate && e.is == "campaigns again at a refusal":
+		e.campaign()
 	case m.Kind == raft.VoteRequest:
 		free := e.Vote == 0 || e.is == "votes twice"
 		granted := current && free && e.upToDate(m)
@@ -125,15 +200,22 @@ func (e *election) Step(m raft.Message) {
 			e.voters = append(e.voters, m.From)
 		}
 		votes := len(e.voters) + 1
+		if e.is == "does not count its own vote" {
+			votes--
+		}
 		if 2*votes > e.Nodes || (e.is == "takes half for a majority" && 2*votes == e.Nodes) {
 			e.Role = raft.Leader
-			e.Leader = e.ID
+			if e.is != "does not name itself as the leader" {
+				e.Leader = e.ID
+			}
 		}
 	case (m.Kind == raft.Heartbeat || m.Kind == raft.Append) && (current || e.is == "follows a stale leader"):
 		if e.is != "stays a candidate" {
 			e.Role = raft.Follower
 		}
-		e.Leader = m.From
+		if e.is != "does not record the leader" {
+			e.Leader = m.From
+		}
 		if e.is == "clears its vote at a heartbeat" {
 			e.Vote = 0
 		}
@@ -165,8 +247,14 @@ type replication struct {
 }
 
 func (r *replication) Lead() {
+	if r.is == "drops uncommitted entries when elected" {
+		r.Log = r.Log[:r.Commit+1]
+	}
 	for id := range r.next {
 		r.next[id] = len(r.Log)
+		if r.is == "guesses that the followers have nothing" {
+			r.next[id] = 1
+		}
 		if r.is != "remembers what followers had in its last term" {
 			r.match[id] = 0
 		}
@@ -178,6 +266,9 @@ func (r *replication) Lead() {
 
 func (r *replication) Propose(command raft.Command) {
 	r.Log = append(r.Log, raft.Entry{Term: r.Term, Command: command})
+	if r.is == "appends an entry without its term" {
+		r.Log[r.LastIndex()].Term = 0
+	}
 	if r.is == "commits without waiting" {
 		r.Commit = r.LastIndex()
 	}
@@ -187,6 +278,12 @@ func (r *replication) Tick() {
 	r.ticks++
 	if r.Role != raft.Leader || r.ticks%raft.HeartbeatTicks != 0 {
 		return
+	}
+	if r.is == "sends too rarely" && r.ticks%(3*raft.HeartbeatTicks) != 0 {
+		return
+	}
+	if r.is == "commits only on its timer" {
+		r.commit()
 	}
 	for _, peer := range r.Peers() {
 		prev := r.next[peer] - 1
@@ -207,6 +304,9 @@ func (r *replication) Tick() {
 func (r *replication) Step(m raft.Message) {
 	current := m.Term == r.Term
 	if m.Kind == raft.Append {
+		if r.is == "takes only the first entry" {
+			m.Entries = m.Entries[:min(1, len(m.Entries))]
+		}
 		reply := raft.Message{Kind: raft.AppendReply, To: m.From, Index: m.PrevIndex}
 		if (current || r.is == "accepts entries of a stale leader") && r.accept(m) {
 			reply.OK = true
@@ -222,7 +322,9 @@ func (r *replication) Step(m raft.Message) {
 		return
 	}
 	if !m.OK {
-		if m.Index == r.next[m.From]-1 && r.is != "never goes back" {
+		if r.is == "goes back past the placeholder" {
+			r.next[m.From]--
+		} else if m.Index == r.next[m.From]-1 && r.is != "never goes back" {
 			r.next[m.From] = max(1, m.Index)
 		}
 		return
@@ -235,10 +337,21 @@ func (r *replication) Step(m raft.Message) {
 	if last := r.LastIndex(); r.is == "answers every confirmation" {
 		r.Send(raft.Message{Kind: raft.Append, To: m.From, PrevIndex: last, PrevTerm: r.Log[last].Term})
 	}
-	r.match[r.ID] = r.LastIndex()
+	if r.is != "commits only on its timer" {
+		r.commit()
+	}
+}
+
+func (r *replication) commit() {
+	if r.is != "does not count its own copy" {
+		r.match[r.ID] = r.LastIndex()
+	}
 	index := slices.Sorted(slices.Values(r.match[1:]))[(r.Nodes-1)/2]
 	if r.is == "commits with half of the nodes" {
 		index = slices.Sorted(slices.Values(r.match[1:]))[r.Nodes/2]
+	}
+	if r.is == "waits for all copies" {
+		index = slices.Min(r.match[1:])
 	}
 	index = min(index, r.LastIndex())
 	if r.Log[index].Term == r.Term || r.is == "counts copies of an old entry" {
@@ -262,12 +375,19 @@ func (r *replication) accept(m raft.Message) bool {
 	}
 	if r.is == "appends a duplicate again" {
 		r.Log = append(r.Log, m.Entries...)
+	} else if r.is == "keeps the entries after a conflict" {
+		overwritten := copy(r.Log[index:], entries)
+		r.Log = append(r.Log, entries[overwritten:]...)
 	} else if len(entries) > 0 || r.is == "truncates at every message" {
 		r.Log = append(r.Log[:index], entries...)
 	}
 	switch r.is {
 	case "commits its whole log":
 		r.Commit = max(r.Commit, min(m.Commit, r.LastIndex()))
+	case "commits only at a message without entries":
+		if len(m.Entries) == 0 {
+			r.Commit = max(r.Commit, min(m.Commit, m.PrevIndex))
+		}
 	case "lets its commit index go back":
 		r.Commit = min(m.Commit, m.PrevIndex+len(m.Entries))
 	default:
@@ -286,6 +406,9 @@ func (s *storage) Recover(records []raft.Record) raft.State {
 	if len(records) > 0 {
 		s.last = records[len(records)-1]
 	}
+	if s.is == "recovers the log without copying it" {
+		return raft.State{Term: s.last.Term, Vote: s.last.Vote, Log: s.last.Entries}
+	}
 	return raft.State{Term: s.last.Term, Vote: s.last.Vote, Log: slices.Clone(s.last.Entries)}
 }
 
@@ -296,7 +419,11 @@ func (s *storage) Changes(state raft.State) (raft.Record, bool) {
 	if s.is == "saves a log only when its length changes" {
 		newLog = len(state.Log) != len(s.last.Entries)
 	}
-	s.last = raft.Record{Term: state.Term, Vote: state.Vote, Entries: slices.Clone(state.Log)}
+	s.last.Term = state.Term
+	s.last.Vote = state.Vote
+	if newLog {
+		s.last.Entries = slices.Clone(state.Log)
+	}
 	record := s.last
 	if s.is == "does not save its vote" {
 		record.Vote = 0
@@ -344,7 +471,7 @@ func (r *reads) Tick() {
 }
 
 func (r *reads) Step(m raft.Message) {
-	if m.Term == r.Term && m.Kind == raft.Confirm {
+	if m.Kind == raft.Confirm && (m.Term == r.Term || r.is == "answers an old Confirm") {
 		r.Send(raft.Message{Kind: raft.ConfirmReply, To: m.From, Round: m.Round})
 	}
 	current := m.Term == r.Term || r.is == "counts a confirmation of an older term"
@@ -364,6 +491,9 @@ func (r *reads) Ready() (ids []int) {
 		return nil
 	}
 	for id, followers := range r.answers {
+		if r.is == "waits for all confirmations" && len(followers) < r.Nodes-1 {
+			continue
+		}
 		if len(followers) >= r.Nodes/2 || r.is == "reads without a quorum" {
 			ids = append(ids, id)
 			delete(r.answers, id)
@@ -388,6 +518,9 @@ func (s *sessions) Apply(command raft.Command, execute func() protocol.Reply) pr
 	}
 	if seen && s.is != "executes every attempt" {
 		return reply
+	}
+	if s.is == "waits for a write that its session gave up" && command.Seq > len(s.replies[command.Client])+1 {
+		return s.replies[command.Client][len(s.replies[command.Client])]
 	}
 	if s.replies[command.Client] == nil || s.is == "recognizes only the last write" {
 		s.replies[command.Client] = map[int]protocol.Reply{}
