@@ -20,6 +20,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
+	"github.com/prakashpandey/vegadb/learn/syllabus"
 )
 
 const module = "github.com/prakashpandey/vegadb/"
@@ -78,9 +79,10 @@ func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
 	for _, step := range steps(t)[:9] {
 		partOne = append(partOne, goFiles(t, step)...)
 	}
-	wholeFile := regexp.MustCompile(`\{\d+, "(.+)", "(.+)", ""\}`)
-	for _, row := range wholeFile.FindAllStringSubmatch(read(t, "exercise/steps.go"), -1) {
-		partTwo = append(partTwo, filepath.Join(row[1], row[2]))
+	for _, s := range syllabus.Steps {
+		if s.Function == "" {
+			partTwo = append(partTwo, filepath.Join(s.Folder, s.File))
+		}
 	}
 	for i, paths := range [][]string{partOne, partTwo} {
 		total := linesOfCode(t, paths)

@@ -7,6 +7,7 @@ import (
 	"log"
 
 	"github.com/prakashpandey/vegadb/learn/11-election/election"
+	"github.com/prakashpandey/vegadb/learn/hang"
 	"github.com/prakashpandey/vegadb/learn/raft"
 	"github.com/prakashpandey/vegadb/learn/raftgrader"
 )
@@ -16,6 +17,7 @@ func parts() raft.Parts {
 }
 
 func main() {
+	hang.Watch()
 	log.SetFlags(0)
 	seed := flag.Uint64("seed", 1, "each seed gives a different run")
 	flag.Parse()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/learn/11-election/election"
 	"github.com/prakashpandey/vegadb/learn/12-replication/replication"
+	"github.com/prakashpandey/vegadb/learn/hang"
 	"github.com/prakashpandey/vegadb/learn/raft"
 	"github.com/prakashpandey/vegadb/learn/raftgrader"
 )
@@ -17,6 +18,7 @@ func parts() raft.Parts {
 }
 
 func main() {
+	hang.Watch()
 	log.SetFlags(0)
 	seed := flag.Uint64("seed", 1, "each seed gives a different run")
 	flag.Parse()

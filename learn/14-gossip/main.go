@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/learn/14-gossip/gossip"
+	"github.com/prakashpandey/vegadb/learn/hang"
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
@@ -56,6 +57,7 @@ func (s *shop) versions(id int) string {
 }
 
 func main() {
+	hang.Watch()
 	log.SetFlags(0)
 	plan := simulator.Plan{Seed: 1, Nodes: 3, Ticks: 40, Calm: 20, Events: []simulator.Event{
 		{At: 1, Kind: simulator.Request, Nodes: []int{1}, Request: purchase{"Ana", "milk"}},

@@ -5,6 +5,8 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
 const (
@@ -13,6 +15,7 @@ const (
 )
 
 func main() {
+	hang.Watch()
 	log.SetFlags(0)
 	if err := run(); err != nil {
 		log.Fatal(err)

@@ -7,7 +7,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 // The test runs on a simulated clock, so it takes no time and does not depend on the machine's load.
 func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {

@@ -46,14 +46,14 @@ func grade(dir string, numbers []string, out io.Writer) error {
 	for _, s := range chosen {
 		problem, err := s.grade(dir)
 		if err != nil {
-			return fmt.Errorf("step %d could not be graded: %w", s.number, err)
+			return fmt.Errorf("step %d could not be graded: %w", s.Number, err)
 		}
 		if problem == "" {
-			fmt.Fprintf(out, "step %2d  pass\n", s.number)
+			fmt.Fprintf(out, "step %2d  pass\n", s.Number)
 			continue
 		}
 		failed++
-		fmt.Fprintf(out, "step %2d  FAIL\n", s.number)
+		fmt.Fprintf(out, "step %2d  FAIL\n", s.Number)
 		lines := strings.Split(strings.TrimSpace(problem), "\n")
 		for _, line := range lines[:min(len(lines), maxReportLines)] {
 			fmt.Fprintln(out, "        ", line)
@@ -68,7 +68,7 @@ func grade(dir string, numbers []string, out io.Writer) error {
 
 // grade returns the reason why the student's version of a step fails, or "" if it passes.
 func (s step) grade(dir string) (problem string, err error) {
-	if _, err := os.Stat(filepath.Join(dir, s.path(s.file))); err != nil {
+	if _, err := os.Stat(filepath.Join(dir, s.path(s.File))); err != nil {
 		return err.Error(), nil
 	}
 	replace, err := s.overlay(dir)
@@ -91,7 +91,7 @@ func (s step) grade(dir string) (problem string, err error) {
 	}
 
 	// In GOFLAGS, the overlay also applies to the programs that a test builds.
-	test := exec.Command("go", "test", "-json", "-count=1", "-vet=off", "-timeout=2m", "./learn/"+s.folder+"/...")
+	test := exec.Command("go", "test", "-json", "-count=1", "-vet=off", "-timeout=2m", "./learn/"+s.Folder+"/...")
 	test.Env = append(os.Environ(), fmt.Sprintf("GOFLAGS=%s '-overlay=%s'", bytes.TrimSpace(flags), overlayFile))
 	output, err := test.CombinedOutput()
 	var exit *exec.ExitError
@@ -109,7 +109,7 @@ func (s step) overlay(dir string) (replace map[string]string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	folder := filepath.Dir(s.path(s.file))
+	folder := filepath.Dir(s.path(s.File))
 	entries, err := os.ReadDir(filepath.Join(dir, folder))
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (s step) overlay(dir string) (replace map[string]string, err error) {
 
 func isExercise(path string) bool {
 	for _, s := range steps {
-		if path == s.path(s.file) {
+		if path == s.path(s.File) {
 			return true
 		}
 	}

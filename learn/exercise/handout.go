@@ -107,7 +107,7 @@ func copyToHandout(path, dir string) error {
 		return err
 	}
 	for _, s := range steps {
-		if path != s.path(s.file) {
+		if path != s.path(s.File) {
 			continue
 		}
 		if s.isOut() {
@@ -125,5 +125,5 @@ func copyToHandout(path, dir string) error {
 }
 
 func (s step) errStillOut() error {
-	return fmt.Errorf("step %d has your own version. First run: go run ./learn/exercise %[1]d restore", s.number)
+	return fmt.Errorf("step %d has your own version. First run: go run ./learn/exercise %[1]d restore", s.Number)
 }

@@ -50,8 +50,8 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 		// Single lines are bound to occur elsewhere. Most of a solution is not.
 		lines := 0
 		found := 0
-		stub := read(t, filepath.Join("handout", s.path(s.file)))
-		for line := range bytes.Lines([]byte(mustRun(t, strconv.Itoa(s.number), "solution"))) {
+		stub := read(t, filepath.Join("handout", s.path(s.File)))
+		for line := range bytes.Lines([]byte(mustRun(t, strconv.Itoa(s.Number), "solution"))) {
 			if line = bytes.TrimSpace(line); len(line) > 25 && !bytes.Contains(stub, line) {
 				lines++
 				if bytes.Contains(everything, line) {
@@ -60,7 +60,7 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 			}
 		}
 		if lines == 0 || found > lines/2 {
-			t.Errorf("step %d: the handout contains %d of the %d long lines of the solution", s.number, found, lines)
+			t.Errorf("step %d: the handout contains %d of the %d long lines of the solution", s.Number, found, lines)
 		}
 	}
 

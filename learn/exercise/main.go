@@ -15,12 +15,26 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+
+	"github.com/prakashpandey/vegadb/learn/syllabus"
 )
 
 // hints has the stub of each step: the body of a function, or a whole file.
 //
 //go:embed hints
 var hints embed.FS
+
+// step is an exercise, with the operations of this command.
+type step syllabus.Step
+
+var steps = allSteps()
+
+func allSteps() (all []step) {
+	for _, s := range syllabus.Steps {
+		all = append(all, step(s))
+	}
+	return all
+}
 
 func main() {
 	log.SetFlags(0)
@@ -69,16 +83,16 @@ func run(args []string, out io.Writer) error {
 
 func findStep(number string) (step, error) {
 	for _, s := range steps {
-		if strconv.Itoa(s.number) == number {
+		if strconv.Itoa(s.Number) == number {
 			return s, nil
 		}
 	}
-	return step{}, fmt.Errorf("the steps with an exercise are 1 to %d\n%w", steps[len(steps)-1].number, errUsage)
+	return step{}, fmt.Errorf("the steps with an exercise are 1 to %d\n%w", steps[len(steps)-1].Number, errUsage)
 }
 
 // path returns the path of a file in the step's folder.
 func (s step) path(name string) string {
-	return filepath.Join("learn", s.folder, name)
+	return filepath.Join("learn", s.Folder, name)
 }
 
 // isOut reports whether the heart has been taken out.
@@ -91,9 +105,9 @@ func (s step) isOut() bool {
 func (s step) takeOut(out io.Writer) error {
 	if s.isOut() {
 		return fmt.Errorf("the heart of step %d is out already, and nothing was changed.\n"+
-			"To begin again, first run: go run ./learn/exercise %[1]d restore", s.number)
+			"To begin again, first run: go run ./learn/exercise %[1]d restore", s.Number)
 	}
-	source, err := os.ReadFile(s.path(s.file))
+	source, err := os.ReadFile(s.path(s.File))
 	if err != nil {
 		return err
 	}
@@ -104,16 +118,16 @@ func (s step) takeOut(out io.Writer) error {
 	if err := createFile(s.path("solution.txt"), source); err != nil {
 		return err
 	}
-	if err := os.WriteFile(s.path(s.file), stub, 0o644); err != nil {
+	if err := os.WriteFile(s.path(s.File), stub, 0o644); err != nil {
 		return err
 	}
 	s.printTask(out)
-	fmt.Fprintf(out, "  look it up:  go run ./learn/exercise %d solution\n", s.number)
-	fmt.Fprintf(out, "  put it back: go run ./learn/exercise %d restore\n", s.number)
+	fmt.Fprintf(out, "  look it up:  go run ./learn/exercise %d solution\n", s.Number)
+	fmt.Fprintf(out, "  put it back: go run ./learn/exercise %d restore\n", s.Number)
 	for _, earlier := range steps {
-		if earlier.number < s.number && earlier.isOut() {
+		if earlier.Number < s.Number && earlier.isOut() {
 			fmt.Fprintf(out, "Step %d has your version. Later steps may need it, so its test should pass.\n",
-				earlier.number)
+				earlier.Number)
 		}
 	}
 	return nil
@@ -121,8 +135,8 @@ func (s step) takeOut(out io.Writer) error {
 
 // stub returns the step's file with the hint in place of the solution.
 func (s step) stub(source []byte) ([]byte, error) {
-	hint, err := hints.ReadFile(fmt.Sprintf("hints/%d.txt", s.number))
-	if err != nil || s.function == "" {
+	hint, err := hints.ReadFile(fmt.Sprintf("hints/%d.txt", s.Number))
+	if err != nil || s.Function == "" {
 		return hint, err
 	}
 	heart, err := s.findHeart(source)
@@ -133,14 +147,14 @@ func (s step) stub(source []byte) ([]byte, error) {
 }
 
 func (s step) printTask(out io.Writer) {
-	fmt.Fprintf(out, "Write %s in %s.\n", cmp.Or(s.function, "the functions"), s.path(s.file))
-	fmt.Fprintf(out, "  test it:     go test ./learn/%s/...\n", s.folder)
+	fmt.Fprintf(out, "Write %s in %s.\n", cmp.Or(s.Function, "the functions"), s.path(s.File))
+	fmt.Fprintf(out, "  test it:     go test ./learn/%s/...\n", s.Folder)
 }
 
 func (s step) printSolution(out io.Writer) error {
 	source, err := os.ReadFile(s.path("solution.txt"))
 	if errors.Is(err, os.ErrNotExist) { // The heart is in its place.
-		source, err = os.ReadFile(s.path(s.file))
+		source, err = os.ReadFile(s.path(s.File))
 	}
 	if err != nil {
 		return err
@@ -157,12 +171,12 @@ func (s step) printSolution(out io.Writer) error {
 func (s step) restore(out io.Writer) error {
 	original, err := os.ReadFile(s.path("solution.txt"))
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("the heart of step %d is not out, and nothing was changed", s.number)
+		return fmt.Errorf("the heart of step %d is not out, and nothing was changed", s.Number)
 	}
 	if err != nil {
 		return err
 	}
-	attempt, err := os.ReadFile(s.path(s.file))
+	attempt, err := os.ReadFile(s.path(s.File))
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // A deleted file leaves nothing to save.
 		return err
 	}
@@ -177,10 +191,10 @@ func (s step) restore(out io.Writer) error {
 			return err
 		}
 	}
-	if err := os.WriteFile(s.path(s.file), original, 0o644); err != nil {
+	if err := os.WriteFile(s.path(s.File), original, 0o644); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "The original is back in", s.path(s.file))
+	fmt.Fprintln(out, "The original is back in", s.path(s.File))
 	return os.Remove(s.path("solution.txt"))
 }
 
@@ -188,21 +202,21 @@ func (s step) restore(out io.Writer) error {
 type span struct{ start, body, end int }
 
 func (s step) findHeart(source []byte) (span, error) {
-	if s.function == "" {
+	if s.Function == "" {
 		return span{end: len(bytes.TrimSpace(source))}, nil
 	}
 	positions := token.NewFileSet()
-	file, err := parser.ParseFile(positions, s.path(s.file), source, 0)
+	file, err := parser.ParseFile(positions, s.path(s.File), source, 0)
 	if err != nil {
 		return span{}, err
 	}
 	offset := positions.File(file.Pos()).Offset
 	for _, declaration := range file.Decls {
-		if f, ok := declaration.(*ast.FuncDecl); ok && f.Name.Name == s.function && f.Body != nil {
+		if f, ok := declaration.(*ast.FuncDecl); ok && f.Name.Name == s.Function && f.Body != nil {
 			return span{offset(f.Pos()), offset(f.Body.Pos()), offset(f.End())}, nil
 		}
 	}
-	return span{}, fmt.Errorf("%s has no function %s", s.path(s.file), s.function)
+	return span{}, fmt.Errorf("%s has no function %s", s.path(s.File), s.Function)
 }
 
 // createFile writes a new file. If the name is taken, the error is os.ErrExist.

@@ -68,8 +68,8 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		8:  "Pass the request to a node",
 		9:  "to r.member.Propose",
 		10: "An array starts with",
-		11: "must elect a leader",
-		12: "must append the entry",
+		11: "must start an election",
+		12: "must send an Append",
 		13: "must be on the disk",
 		14: "must send its state to exactly one other node",
 	}
@@ -78,14 +78,14 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range steps {
-		number := fmt.Sprint(s.number)
-		file := s.path(s.file)
+		number := fmt.Sprint(s.Number)
+		file := s.path(s.File)
 		original := read(t, file)
 		solution := mustRun(t, number, "solution")
 		mustRun(t, number)
 		hollow := read(t, file)
 		if formatted, err := format.Source(hollow); err != nil || !bytes.Equal(formatted, hollow) {
-			t.Errorf("step %d: gofmt would change the file with the hint (%v)", s.number, err)
+			t.Errorf("step %d: gofmt would change the file with the hint (%v)", s.Number, err)
 		}
 
 		// The overlay shows the changed file to the compiler. The real tree stays as it is.
@@ -93,22 +93,22 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(root, file): changed}})
 		overlayFile := filepath.Join(t.TempDir(), "overlay.json")
 		write(t, overlayFile, overlay)
-		test := exec.Command("go", "test", "-overlay", overlayFile, "-timeout=1m", "./learn/"+s.folder+"/...")
+		test := exec.Command("go", "test", "-overlay", overlayFile, "-timeout=1m", "./learn/"+s.Folder+"/...")
 		test.Dir = root
 		output, err := test.CombinedOutput()
 		text := string(output)
-		if err == nil || !strings.Contains(text, advice[s.number]) || strings.Contains(text, "panic") ||
+		if err == nil || !strings.Contains(text, advice[s.Number]) || strings.Contains(text, "panic") ||
 			strings.Contains(text, "build failed") || strings.Contains(text, "# github.com") {
 			t.Errorf("step %d: want a failure with the advice %q, and got %v:\n%s",
-				s.number, advice[s.number], err, text)
+				s.Number, advice[s.Number], err, text)
 		}
 
 		if got := mustRun(t, number, "solution"); got != solution || !bytes.Contains(original, []byte(got)) {
-			t.Errorf("step %d: the solution is\n%s", s.number, got)
+			t.Errorf("step %d: the solution is\n%s", s.Number, got)
 		}
 		mustRun(t, number, "restore")
 		if !bytes.Equal(read(t, file), original) {
-			t.Errorf("step %d: restore has not brought back the original", s.number)
+			t.Errorf("step %d: restore has not brought back the original", s.Number)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestExercise_NamesEarlierStepsThatAreStillOut(t *testing.T) {
 
 func TestExercise_RestoresAFileThatWasDeleted(t *testing.T) {
 	inCopy(t)
-	file := steps[0].path(steps[0].file)
+	file := steps[0].path(steps[0].File)
 	original := read(t, file)
 	mustRun(t, "1")
 	if err := os.Remove(file); err != nil {
@@ -139,7 +139,7 @@ func TestExercise_RestoresAFileThatWasDeleted(t *testing.T) {
 func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	inCopy(t)
 	s := steps[2]
-	file := s.path(s.file)
+	file := s.path(s.File)
 	original := read(t, file)
 	var kept []string
 	for _, work := range []string{"my first attempt, which does not even parse", string(original) + "// my second"} {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -108,24 +109,71 @@ func TestSteps_CatchPlausibleMistakes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			source := string(read(t, s.path(s.file)))
+			source := string(read(t, s.path(s.File)))
 			for i := 0; i < len(m.edits); i += 2 {
 				if !strings.Contains(source, m.edits[i]) {
 					t.Fatalf("the solution no longer contains %q", m.edits[i])
 				}
 				source = strings.ReplaceAll(source, m.edits[i], m.edits[i+1])
 			}
-			student := t.TempDir()
-			file := filepath.Join(student, s.path(s.file))
-			if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-				t.Fatal(err)
-			}
-			write(t, file, []byte(source))
+			student := submit(t, s, source)
 			// not the programs
-			s.folder = filepath.Join(s.folder, filepath.Dir(s.file))
-			s.file = filepath.Base(s.file)
+			s.Folder = filepath.Join(s.Folder, filepath.Dir(s.File))
+			s.File = filepath.Base(s.File)
 			if problem, err := s.grade(student); err != nil || !strings.Contains(problem, m.advice) {
 				t.Errorf("want a failure with the advice %q, and got %v:\n%s", m.advice, err, problem)
+			}
+		})
+	}
+}
+
+// submit returns a student's folder with a version of a step's file.
+func submit(t *testing.T, s step, source string) (dir string) {
+	dir = t.TempDir()
+	file := filepath.Join(dir, s.path(s.File))
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	write(t, file, []byte(source))
+	return dir
+}
+
+func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
+	t.Chdir("../..")
+	type hang struct {
+		step               int
+		name, code, advice string
+	}
+	hangs := []hang{
+		{2, "deadlock", "t.mu.Lock()", "deadlock"},
+		{4, "sleep", "for { time.Sleep(time.Second / 10) }", "loop that sleeps"},
+		{9, "deadlock", "select {}", "deadlock"},
+		{11, "memory", "for { e.Send(raft.Message{}) }", "endless loop"},
+	}
+	for _, s := range steps {
+		hangs = append(hangs, hang{s.Number, "loop", "for {}", "endless loop"})
+	}
+	inWholeFile := map[int]string{10: "oneLine", 11: "campaign", 12: "advanceCommit", 13: "Ready", 14: "Count"}
+	for _, h := range hangs {
+		t.Run(fmt.Sprint(h.step, " ", h.name), func(t *testing.T) {
+			s := steps[h.step-1]
+			if s.Function == "" {
+				s.Function = inWholeFile[s.Number]
+			}
+			source := read(t, s.path(s.File))
+			heart, err := s.findHeart(source)
+			if err != nil {
+				t.Fatal(err)
+			}
+			head, rest := string(source[:heart.body+1]), string(source[heart.body+1:])
+			problem, err := s.grade(submit(t, s, head+h.code+rest))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, want := range []string{"does not return", h.advice, s.File, "." + s.Function + "\n"} {
+				if !strings.Contains(problem, want) {
+					t.Errorf("the report lacks %q:\n%s", want, problem)
+				}
 			}
 		})
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/learn/04-client/client"
 	"github.com/prakashpandey/vegadb/learn/08-routing/router"
 	"github.com/prakashpandey/vegadb/learn/09-cluster/cluster"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
 // asNode is set in the environment of a node's process. That process is this test's own binary.
@@ -30,6 +31,7 @@ const asNode = "VEGA_LEARN_NODE"
 
 // Main is the TestMain of a step. In the process of a node, it runs the step's main function instead of the tests.
 func Main(m *testing.M, main func()) {
+	hang.WatchCluster()
 	if os.Getenv(asNode) == "" {
 		os.Exit(m.Run())
 	}
@@ -100,6 +102,7 @@ type testCluster struct {
 	nodes     []string
 	layout    *cluster.Layout
 	processes [3]*exec.Cmd
+	ended     [3]chan struct{} // closed when the process has ended
 	recorder  *history.Recorder
 	successes atomic.Int64 // operations of the load that were executed
 
@@ -136,7 +139,13 @@ func (c *testCluster) start(nodes ...int) {
 		if err := cmd.Start(); err != nil {
 			c.t.Fatal(err)
 		}
+		ended := make(chan struct{})
+		go func() {
+			cmd.Wait()
+			close(ended)
+		}()
 		c.processes[i] = cmd
+		c.ended[i] = ended
 	}
 }
 
@@ -149,13 +158,28 @@ func (c *testCluster) kill(nodes ...int) {
 	}
 	for _, i := range nodes {
 		if cmd := c.processes[i]; cmd != nil {
-			cmd.Wait()
+			<-c.ended[i]
 			if code := cmd.ProcessState.ExitCode(); code >= 0 && runtime.GOOS != "windows" { // -1: by a signal
 				c.t.Errorf("node %d had ended by itself, with the code %d", i+1, code)
 			}
 			c.processes[i] = nil
+			c.ended[i] = nil
 		}
 	}
+}
+
+// eventually waits for a condition. It gives up when a node ends by itself, as after a panic or an endless loop.
+func (c *testCluster) eventually(what string, holds func() bool) {
+	suite.Eventually(c.t, what, func() bool {
+		for i, ended := range c.ended {
+			select {
+			case <-ended:
+				c.t.Fatalf("node %d has stopped. Its last output is above.", i+1)
+			default:
+			}
+		}
+		return holds()
+	})
 }
 
 // connect returns a client of one node.
@@ -218,7 +242,7 @@ func (c *testCluster) writeToEachPartition() {
 	r := c.newRouter()
 	for partition := range c.layout.Placement.Partitions() {
 		for range 5 {
-			suite.Eventually(c.t, "a write is acknowledged", func() bool { return c.writeOnce(r, partition) })
+			c.eventually("a write is acknowledged", func() bool { return c.writeOnce(r, partition) })
 		}
 	}
 }
@@ -228,13 +252,13 @@ func (c *testCluster) writeToEachPartition() {
 func (c *testCluster) awaitProgress() {
 	c.writeToEachPartition()
 	goal := c.successes.Load() + 100
-	suite.Eventually(c.t, "the load makes progress", func() bool { return c.successes.Load() >= goal })
+	c.eventually("the load makes progress", func() bool { return c.successes.Load() >= goal })
 }
 
 // leaderOf returns the node that accepts both a write and a read for a partition.
 func (c *testCluster) leaderOf(partition int) (node int) {
 	clients := []protocol.Store{c.connect(c.nodes[0]), c.connect(c.nodes[1]), c.connect(c.nodes[2])}
-	suite.Eventually(c.t, "a node leads", func() bool {
+	c.eventually("a node leads", func() bool {
 		node = (node + 1) % 3
 		read := protocol.Request{Op: protocol.Get, Key: c.newKey(partition)}
 		return c.writeOnce(clients[node], partition) && clients[node].Do(read).Executed()
@@ -252,7 +276,7 @@ func (c *testCluster) check() (lost []string, report history.Report) {
 	}
 	for _, key := range c.acknowledged {
 		var reply protocol.Reply
-		suite.Eventually(c.t, "a read is executed", func() bool {
+		c.eventually("a read is executed", func() bool {
 			reply = r.Do(protocol.Request{Op: protocol.Get, Key: key})
 			return reply.Executed()
 		})

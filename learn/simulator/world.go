@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
 // The rules that hold for every system.
@@ -99,6 +101,7 @@ func (w *World) runTicks() {
 	w.execute(Event{Kind: Restart, Nodes: all})
 	events := w.plan.Events
 	for !w.ended && w.now < w.plan.Ticks+w.plan.Calm {
+		hang.Progress()
 		w.now++
 		clear(w.sent)
 		for ; len(events) > 0 && events[0].At <= w.now && w.Calm() == 0; events = events[1:] {

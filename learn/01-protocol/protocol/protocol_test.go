@@ -8,7 +8,11 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
 	const stream = "\x00\x00\x00\x03one" + "\x00\x00\x00\x00" + "\x00\x00\x00\x05three"

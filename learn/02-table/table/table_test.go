@@ -8,7 +8,10 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 // do executes a request. A lock that is still held afterwards would make the next request wait forever.
 func do(t *testing.T, table *Table, request protocol.Request) protocol.Reply {

@@ -13,7 +13,10 @@ import (
 
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 	"github.com/prakashpandey/vegadb/learn/02-table/table"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 var (
 	put = protocol.Request{Op: protocol.Put, Key: "sky", Value: "blue"}.Encode()

@@ -10,7 +10,10 @@ import (
 
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 	"github.com/prakashpandey/vegadb/learn/03-server/server"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 // echo replies with the key. For the key "slow", it first waits until release is closed.
 type echo struct {

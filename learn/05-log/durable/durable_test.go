@@ -11,7 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 	"github.com/prakashpandey/vegadb/learn/02-table/table"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 func open(t *testing.T, fs vfs.FS) *Store {
 	t.Helper()

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log"
 	"math/rand"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,11 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 	"github.com/prakashpandey/vegadb/learn/02-table/table"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
 func TestMain(m *testing.M) {
 	log.SetOutput(io.Discard)
-	os.Exit(m.Run())
+	hang.Main(m)
 }
 
 // contentOf returns the content of the file "snapshot", or an error's text.

@@ -3,7 +3,11 @@ package placement
 import (
 	"slices"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 func mustPlace(t *testing.T, replicas int, nodes ...string) *Map {
 	t.Helper()

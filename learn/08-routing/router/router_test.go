@@ -10,7 +10,10 @@ import (
 
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 	"github.com/prakashpandey/vegadb/learn/07-ring/placement"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 type storeFunc func(protocol.Request) protocol.Reply
 

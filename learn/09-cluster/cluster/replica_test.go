@@ -12,7 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 // testReplica is a replica with a simulated disk, and a network cable that the test can pull.
 type testReplica struct {

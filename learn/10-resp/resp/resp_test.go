@@ -14,7 +14,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/learn/02-table/table"
+	"github.com/prakashpandey/vegadb/learn/hang"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 func command(words ...string) string {
 	text := fmt.Sprintf("*%d\r\n", len(words))

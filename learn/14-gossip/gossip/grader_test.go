@@ -9,8 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/learn/hang"
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
+
+func TestMain(m *testing.M) { hang.Main(m) }
 
 const (
 	ruleTick      = "On each tick, a node must send its state to exactly one other node, and not as a reply."

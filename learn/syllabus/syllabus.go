@@ -1,14 +1,16 @@
-package main
+// Package syllabus lists the code that a student writes in each step.
+package syllabus
 
-// step names the exercise of one step.
-type step struct {
-	number   int
-	folder   string // in learn
-	file     string // in folder
-	function string // the function that the student writes, or "" for the whole file
+// Step names the exercise of one step.
+type Step struct {
+	Number   int
+	Folder   string // in learn
+	File     string // in Folder
+	Function string // the function that the student writes, or "" for the whole file
 }
 
-var steps = []step{
+// Steps has the steps with an exercise, in their order.
+var Steps = []Step{
 	{1, "01-protocol", "protocol/frame.go", "ReadFrame"},
 	{2, "02-table", "table/table.go", "Do"},
 	{3, "03-server", "server/server.go", "serveConn"},

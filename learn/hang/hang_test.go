@@ -1,0 +1,79 @@
+package hang
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/learn/syllabus"
+)
+
+// Package exercise has a long test that puts a real loop into each step.
+func TestWatcher_TellsAStuckCallFromASlowMachine(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		state, other string // of the student's goroutine, and of a second one
+		cpu          time.Duration
+		growth       uint64
+		returns      bool
+		progresses   bool
+		inCluster    bool
+		inLibrary    bool
+		want         string
+	}{
+		{name: "a loop", state: "runnable", other: "select", cpu: interval, want: "CPU time"},
+		{name: "a loop that appends", state: "runnable", other: "select", growth: 1 << 20, want: "memory"},
+		{name: "a deadlock", state: "sync.Mutex.Lock", other: "chan receive", want: "deadlock"},
+		{name: "a deadlock in a node", state: "chan send", other: "syscall", inCluster: true, want: "deadlock"},
+		{name: "many short calls", state: "runnable", other: "select", cpu: interval, returns: true},
+		{name: "many slow calls", state: "runnable", other: "select", cpu: interval, progresses: true},
+		{name: "a loop on a simulated clock", state: "sleep", other: "runnable", cpu: interval, want: "3s of CPU"},
+		{name: "no free CPU", state: "runnable", other: "select"},
+		{name: "no free CPU for the lock's holder", state: "sync.Mutex.Lock", other: "runnable"},
+		{name: "a slow disk", state: "chan receive", other: "syscall"},
+		{name: "a slow peer", state: "select", other: "IO wait", inCluster: true, inLibrary: true},
+	} {
+		w := watcher{steps: syllabus.Steps, inCluster: c.inCluster}
+		got := ""
+		for i := uint64(0); i < 1000 && got == ""; i++ {
+			frames := []frame{
+				{"cluster.(*replica).Do", fmt.Sprint("learn/09-cluster/cluster/replica.go:", 40+i%3)},
+				{"cluster.(*Node).Do", "learn/09-cluster/cluster/node.go:100"},
+			}
+			if c.returns && i%10 == 0 {
+				frames = frames[1:]
+			}
+			if c.progresses {
+				Progress()
+			}
+			if c.inLibrary {
+				frames = slices.Insert(frames, 0, frame{"raftgroup.(*Member).Propose", "member.go:1"})
+			}
+			got = w.sample([]goroutine{{"1", c.state, frames}, {"2", c.other, nil}}, c.cpu, i*c.growth)
+		}
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: the report is %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func receive(c chan int) { <-c }
+
+func TestOtherGoroutines_ParsesTheStacksOfThisVersionOfGo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := make(chan int)
+		defer close(c)
+		go receive(c)
+		synctest.Wait()
+		all := otherGoroutines(make([]byte, 1<<20))
+		i := slices.IndexFunc(all, func(g goroutine) bool {
+			return len(g.frames) > 0 && g.frames[0].function == "hang.receive"
+		})
+		if i < 0 || all[i].canRun() || !strings.Contains(all[i].frames[0].place, "learn/hang/hang_test.go:") {
+			t.Errorf("got %v, want a goroutine that waits in receive", all)
+		}
+	})
+}
