@@ -72,7 +72,7 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 	}
 	// Only the leader surely knows the timelines. They also tell a fork from a gap.
 	if len(page.Lineage) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
-		ends, failure := h.endsOf(ctx, []int{partition})
+		ends, failure := h.EndsOf(ctx, []int{partition})
 		page.Lineage = ends[0].Lineage
 		err = cmp.Or(failure, err)
 	}
@@ -101,7 +101,7 @@ func (h *historyReader) EndsAfter(ctx context.Context, from changelog.Position) 
 	}
 	var all []changelog.End
 	for len(wanted) > 0 {
-		ends, err := h.endsOf(ctx, wanted)
+		ends, err := h.EndsOf(ctx, wanted)
 		if err != nil {
 			return nil, err
 		}
@@ -138,7 +138,8 @@ func positionError(cause error) error {
 	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Cause: cause}
 }
 
-func (h *historyReader) endsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
+// EndsOf implements changelog.History.
+func (h *historyReader) EndsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
 	return Gather(ctx, partitions, func(ctx context.Context, number int) (changelog.End, error) {
 		encoded, err := h.fetch(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)})
 		if err != nil {

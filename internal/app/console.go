@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -19,12 +20,31 @@ func (n *Node) newConsole() *console.Console {
 	o := console.Options{
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowLog.Commands, Logger: n.logger,
-		AskPeers: n.askPeers, Audited: n.server.Audited.Since,
+		AskPeers: n.askPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
 	}
 	if !n.cfg.InMemory {
 		o.FreeDisk = func() (uint64, error) { return vfs.OS().Free(n.cfg.DataDir) }
 	}
 	return console.New(o)
+}
+
+// keyHistory returns the newest changes of a key, as many as a page can show.
+func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, error) {
+	db, err := n.connectCluster(ctx, "console")
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	past, err := undo.Open(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	limits := undo.HistoryOptions{MaxChanges: 200, MaxArgBytes: 512}
+	history, err := past.History(ctx, undo.Key{Database: database, Name: string(key)}, limits)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"changes": history.Changes, "notes": history.Notes()}, nil
 }
 
 // askPeers returns the replies of the other nodes' consoles, by node id.

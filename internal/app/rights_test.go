@@ -468,7 +468,7 @@ func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 			}
 		}
 		browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(t)}}
-		for _, path := range []string{"/console/admin", "/console/backup"} {
+		for _, path := range []string{"/console/admin", "/console/backup", "/console/history"} {
 			reply, err := browser.Post("http://shop:shop@"+c.follower.AdminAddr()+path, "application/json", strings.NewReader("{}"))
 			if err != nil {
 				t.Fatal(err)

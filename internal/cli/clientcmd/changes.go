@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) changesCommand() *cobra.Command {
-	var prefix, from string
+	var prefix, from, since string
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "changes [KEY]",
@@ -23,11 +23,13 @@ position: --from POSITION continues behind it.
 
 Without a key, print the transactions of all databases as Redis commands. In a pipe, each command is one
 line: the number of its transaction, the database and the arguments, with tabs between them. With --json,
-each transaction is one line. The nodes keep these changes for an hour by default.
+each transaction is one line. The nodes keep these changes for an hour by default. An administrator can
+start in the past with --since.
 
 With a key or a prefix, each change is one line in a pipe: created, modified, deleted, expired or cleared,
 tab, key, tab, value. The cluster remembers these changes for 10 minutes after the last look.`,
 		Example: `  vega-client changes --json
+  vega-client changes --since 5m
   vega-client changes --prefix job:
   vega-client changes config --json --from 17`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -36,10 +38,19 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			}
 			return between(0, "KEY")(cmd, args)
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			ctx := cmd.Context()
 			if limit < 0 {
 				return usagef("--limit must be above zero")
+			}
+			allKeys := len(args) == 0 && !cmd.Flags().Changed("prefix")
+			if cmd.Flags().Changed("since") {
+				if !allKeys {
+					return usagef("--since is for all keys; for one key, use vega-client history KEY --since %s", since)
+				}
+				if from, err = a.positionAt(ctx, since); err != nil {
+					return err
+				}
 			}
 			db, err := a.selectedDB(ctx)
 			if err != nil {
@@ -49,7 +60,7 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			if from != "" {
 				options = append(options, client.After(from))
 			}
-			if len(args) == 0 && !cmd.Flags().Changed("prefix") {
+			if allKeys {
 				return a.printFeed(ctx, db, options, limit)
 			}
 			watch := db.WatchPrefix
@@ -70,7 +81,9 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 	f := cmd.Flags()
 	f.StringVar(&prefix, "prefix", "", "all keys that start with `PREFIX`, instead of one key")
 	f.StringVar(&from, "from", "", "continue behind `POSITION`, or for a key behind a version")
+	f.StringVar(&since, "since", "", "start at "+timeFlagHelp)
 	f.IntVar(&limit, "limit", 0, "stop after `N` changes or transactions")
+	exclusive(cmd, "from", "since")
 	return cmd
 }
 

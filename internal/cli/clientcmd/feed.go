@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
 // printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit.
@@ -24,6 +25,29 @@ func (a *app) printFeed(ctx context.Context, db *client.Client, options []client
 		}
 		return a.printTransaction(t, n)
 	})
+}
+
+// positionAt returns the position of the change feed just before the time of --since.
+func (a *app) positionAt(ctx context.Context, since string) (string, error) {
+	at, err := pastTime("--since", since, a.Now())
+	if err != nil {
+		return "", err
+	}
+	past, _, err := a.openPast(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	target := undo.At(at.Add(-time.Millisecond))
+	release, err := a.retain(ctx, past, target, true)
+	if err != nil {
+		return "", err
+	}
+	defer release()
+	plan, err := a.plan(ctx, past, nil, target)
+	if err != nil {
+		return "", err
+	}
+	return plan.Cut.Text(past.ClusterID), nil
 }
 
 type feedLine struct {
@@ -43,18 +67,22 @@ type feedCommand struct {
 func transactionJSON(t *client.Transaction, position string) feedLine {
 	line := feedLine{Time: preciseTime(t.Time), Position: position}
 	for _, c := range t.Commands {
-		out := feedCommand{TimeMs: c.Time.UnixMilli()}
-		if c.Database >= 0 {
-			out.Database = &c.Database
-		}
-		if slices.ContainsFunc(c.Args, func(arg []byte) bool { return !utf8.Valid(arg) }) {
-			out.ArgsBase64 = c.Args // package json encodes them
-		} else {
-			out.Args = resp.Words(c.Args)
-		}
-		line.Commands = append(line.Commands, out)
+		line.Commands = append(line.Commands, commandJSON(c.Database, c.Time.UnixMilli(), c.Args))
 	}
 	return line
+}
+
+func commandJSON(database int, timeMs int64, args [][]byte) feedCommand {
+	out := feedCommand{TimeMs: timeMs}
+	if database >= 0 {
+		out.Database = &database
+	}
+	if slices.ContainsFunc(args, func(arg []byte) bool { return !utf8.Valid(arg) }) {
+		out.ArgsBase64 = args // package json encodes them
+	} else {
+		out.Args = resp.Words(args)
+	}
+	return out
 }
 
 // printTransaction prints a line for each command of the n-th transaction.

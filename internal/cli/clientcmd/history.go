@@ -16,23 +16,62 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-func (a *app) historyCommand() *cobra.Command {
-	var place string
-	cmd := &cobra.Command{
-		Use:   "history",
-		Short: "List the flushes and swaps that undo can take back",
-		Long: `Print how far back undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
-its time and user. The user is missing if the node that had the request does not answer.
+// historyJob is one run of history.
+type historyJob struct {
+	archive, at, since string
+	databases          []int
+	limit              int
+}
 
+func (a *app) historyCommand() *cobra.Command {
+	var job historyJob
+	cmd := &cobra.Command{
+		Use:   "history [KEY]",
+		Short: "List the changes of a key, or all flushes and swaps",
+		Long: `With a key, list its changes as the change feed records them, and the flushes and swaps of its
+database. An eviction appears as DEL. Expiry is not listed, but the command that set it is. Each
+change is cut off after 1 KiB, or 64 KiB with --json. With --at, print the whole value that the key
+had at that time, as GET, HGETALL and so on would; the client needs the memory of its partition.
+
+Without a key, print how far back undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
+its time and user. The user is missing if the node that had the request does not answer.
 The state before a flush in a script or transaction is the state before all its writes.
 
-With --archive, no server is needed, and the gaps of the archive are listed, too.`,
-		Example: `  vega-client history
+With --archive, no server is needed, and the gaps of the archive are listed, too. A key then
+needs --at.`,
+		Example: `  vega-client history price
+  vega-client history price --at 5m
+  vega-client history
   vega-client history --archive s3://my-bucket/vegadb`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.listHistory(cmd.Context(), place) },
+		Args: between(0, "KEY"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				if slices.ContainsFunc([]string{"at", "since", "limit", "database"}, cmd.Flags().Changed) {
+					return usagef("KEY is missing")
+				}
+				return a.listHistory(cmd.Context(), job.archive)
+			}
+			key, err := keyInDatabase(args[0], job.databases, a.conn.database)
+			switch {
+			case err != nil:
+				return err
+			case job.limit < 0:
+				return usagef("--limit must not be negative")
+			case cmd.Flags().Changed("at"):
+				return a.printValueAt(cmd.Context(), &job, key)
+			}
+			return a.listChanges(cmd.Context(), &job, key)
+		},
 	}
-	cmd.Flags().StringVar(&place, "archive", "", archiveFlagHelp)
+	f := cmd.Flags()
+	f.StringVar(&job.at, "at", "", "print the value at "+timeFlagHelp)
+	f.StringVar(&job.since, "since", "", "only the changes since `TIME`")
+	f.IntVar(&job.limit, "limit", 1000, "only the newest `N` changes; 0: all")
+	f.IntSliceVar(&job.databases, "database", nil, "the key is in database `N`, as with -n")
+	f.StringVar(&job.archive, "archive", "", archiveFlagHelp)
 	a.addTimelineFlag(cmd)
+	exclusive(cmd, "at", "since")
+	exclusive(cmd, "at", "limit")
 	return cmd
 }
 

@@ -25,6 +25,7 @@ import (
 type undoJob struct {
 	to, before       string
 	into, archive    string
+	keys             []string // of --key
 	only             undo.Selection
 	overwrite, exact bool
 	dryRun           bool
@@ -46,7 +47,7 @@ restore or vega-server --import. With --archive and --into, no server is needed.
 Functions, users and settings have no change log. The cluster keeps them, and a backup gets
 the newest functions.
 
-After an interrupted run, or one with --prefix or --database, the nodes keep the change log
+After an interrupted run, or one for only some keys, the nodes keep the change log
 for another run: for an hour, or until a run for all keys has succeeded.
 
 The client needs the memory of the largest partition. Without --into, it also keeps a
@@ -54,10 +55,14 @@ backup of the selected keys in the directory for temporary files (TMPDIR).`,
 		Example: `  vega-client undo --before last --dry-run        what would come back?
   vega-client undo --before 4711                  undo the flush with this id
   vega-client undo --to 5m --prefix cart: --overwrite
+  vega-client undo --to 5m --key price --overwrite
   vega-client undo --to 2030-01-31T04:00:00Z --into /backups/at-four
   vega-client undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := job.selectKey(a.conn.database); err != nil {
+				return err
+			}
 			if err := job.check(a.conn.database); err != nil {
 				return err
 			}
@@ -65,8 +70,9 @@ backup of the selected keys in the directory for temporary files (TMPDIR).`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&job.to, "to", "", "the state at `TIME`: 2030-01-31T04:00:00Z, or an age such as 5m")
+	f.StringVar(&job.to, "to", "", "the state at "+timeFlagHelp)
 	f.StringVar(&job.before, "before", "", "the state just before `EVENT`: its id, or last")
+	f.StringArrayVar(&job.keys, "key", nil, "only this `KEY`, in database 0 or that of --database")
 	f.StringArrayVar(&job.only.Prefixes, "prefix", nil, "only keys that begin with `TEXT`; may be repeated")
 	f.IntSliceVar(&job.only.Databases, "database", nil, "only the keys of database `N`; may be repeated")
 	f.BoolVar(&job.overwrite, "overwrite", false, "also give existing keys their old values")
@@ -84,14 +90,61 @@ func (j *undoJob) check(selected int) error {
 		return usagef("give either --to or --before; vega-client history lists the events")
 	case j.into != "" && (j.overwrite || j.exact || j.dryRun):
 		return usagef("--into does not change the cluster: leave out --overwrite, --exact and --dry-run")
-	case selected != 0:
+	case selected != 0 && j.only.Key == nil:
 		return usagef("use --database instead of -n")
 	case slices.Contains(j.only.Prefixes, ""): // probably a variable of the shell that is not set
 		return usagef("a prefix is empty")
-	case slices.ContainsFunc(j.only.Databases, func(n int) bool { return n < 0 || n >= database.Count }):
+	}
+	return checkDatabases(j.only.Databases)
+}
+
+func checkDatabases(numbers []int) error {
+	if slices.ContainsFunc(numbers, func(n int) bool { return n < 0 || n >= database.Count }) {
 		return usagef("a database is a number from 0 to %d", database.Count-1)
 	}
 	return nil
+}
+
+// selectKey adds --key to the selection.
+func (j *undoJob) selectKey(selected int) error {
+	if len(j.keys) == 0 {
+		return nil
+	}
+	if len(j.keys) > 1 || len(j.only.Prefixes) > 0 {
+		return usagef("--key selects exactly one key: give it once, and without --prefix")
+	}
+	key, err := keyInDatabase(j.keys[0], j.only.Databases, selected)
+	j.only.Key = &key
+	return err
+}
+
+// keyInDatabase returns a key in the database of --database, or else in the one that -n or SELECT has selected.
+func keyInDatabase(name string, databases []int, selected int) (undo.Key, error) {
+	if len(databases) == 0 {
+		databases = []int{selected}
+	}
+	switch {
+	case len(databases) > 1:
+		return undo.Key{}, usagef("a key is in one database: give --database once")
+	case name == database.IndexKeyName:
+		return undo.Key{}, usagef("this key is reserved for the definitions of search indexes")
+	}
+	return undo.Key{Database: databases[0], Name: name}, checkDatabases(databases)
+}
+
+const timeFlagHelp = "`TIME`: 2030-01-31T04:00:00Z, or an age such as 5m"
+
+// pastTime parses the value of a flag with timeFlagHelp.
+func pastTime(flag, text string, now time.Time) (time.Time, error) {
+	at, err := time.Parse(time.RFC3339, text)
+	if age, notAnAge := time.ParseDuration(text); notAnAge == nil {
+		at = now.Add(-age)
+		err = nil
+	}
+	if err != nil || at.After(now) {
+		return at, usagef("%s %s: want a past time, such as 2030-01-31T04:00:00Z or 5m", flag, text)
+	}
+	return at, nil
 }
 
 func (j *undoJob) mode() putback.Mode {
@@ -107,15 +160,8 @@ func (j *undoJob) mode() putback.Mode {
 // target returns the state that --to or --before names.
 func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (undo.Target, error) {
 	if j.to != "" {
-		at, err := time.Parse(time.RFC3339, j.to)
-		if age, notAnAge := time.ParseDuration(j.to); notAnAge == nil {
-			at = now.Add(-age)
-			err = nil
-		}
-		if err != nil || at.After(now) {
-			return undo.Target{}, usagef("--to %s: want a past time, such as 2030-01-31T04:00:00Z or 5m", j.to)
-		}
-		return undo.At(at), nil
+		at, err := pastTime("--to", j.to, now)
+		return undo.At(at), err
 	}
 	events, err := past.Events(ctx)
 	if err != nil {
@@ -147,20 +193,27 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	if err != nil {
 		return err
 	}
-	if !past.Allows(target) {
-		return refused("that moment is older than the setting history", status.ChangeLogReach(reachOf(past), a.Now()))
-	}
 	readOnly := job.dryRun || job.into != ""
-	release, err := past.Retain(ctx, target, readOnly)
+	release, err := a.retain(ctx, past, target, readOnly)
 	if err != nil {
 		return err
 	}
-	err = a.undoTo(ctx, job, past, archived, target)
+	err = a.undoTo(ctx, job, past, archived, target.Only(job.only.Key))
 	// After a failure, or after only some keys, another run may follow.
-	if readOnly || (err == nil && len(job.only.Prefixes)+len(job.only.Databases) == 0) {
+	if readOnly || (err == nil && job.only.All()) {
 		release()
 	}
 	return err
+}
+
+// retain is Past.Retain, but refuses a target that is too old.
+func (a *app) retain(
+	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
+) (release func(), err error) {
+	if !past.Allows(target) {
+		return nil, refused("that moment is older than the setting history", status.ChangeLogReach(reachOf(past), a.Now()))
+	}
+	return past.Retain(ctx, target, readOnly)
 }
 
 func (a *app) undoTo(

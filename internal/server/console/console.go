@@ -41,6 +41,8 @@ type Options struct {
 	Admin func(ctx context.Context, by *auth.User, request []byte) ([]byte, error)
 	// Backup writes a backup of the whole cluster as a tar archive.
 	Backup func(ctx context.Context, w io.Writer) error
+	// History returns the newest changes of a key, for JSON. It does not check the user's rights.
+	History func(ctx context.Context, database int, key []byte) (any, error)
 	// AskPeers passes a request to [Console.Report] of the other nodes, and returns the replies by
 	// node id. It may be nil.
 	AskPeers func(ctx context.Context, request []byte) map[string][]byte
@@ -66,6 +68,8 @@ type Console struct {
 	guard    http.CrossOriginProtection
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
+
+	searchingLog chan struct{} // the request that searches the change log
 }
 
 //go:embed page
@@ -82,6 +86,8 @@ func New(o Options) *Console {
 		recorder: newRecorder(o.Source, o.Clock),
 		requests: auth.NewLimiter(requestsPerMinute, o.Clock, nil),
 		running:  make(chan struct{}, commandsAtOnce),
+
+		searchingLog: make(chan struct{}, 1),
 	}
 	c.recorder.freeDisk = o.FreeDisk
 	files, err := fs.Sub(page, "page")
@@ -104,6 +110,7 @@ func New(o Options) *Console {
 		"POST /console/consequences": c.consequences,
 		"POST /console/admin":        c.admin,
 		"POST /console/backup":       c.backup,
+		"POST /console/history":      c.history,
 	} {
 		c.mux.Handle(pattern, serve)
 	}

@@ -19,6 +19,7 @@
 //	POST /console/admin     an administrative request of the native protocol; /console/consequences says
 //	                        before what it would do
 //	POST /console/backup    a tar archive with the whole cluster
+//	POST /console/history   the newest changes of a key, for administrators
 //
 // # The whole cluster
 //

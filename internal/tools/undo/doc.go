@@ -1,4 +1,4 @@
-// Package undo makes an earlier state of a cluster from its change log. It implements vega-client cluster
+// Package undo makes an earlier state of a cluster from its change log. It implements vega-client
 // history and undo.
 //
 //	past, err := undo.Open(ctx, client)
@@ -29,6 +29,12 @@
 //   - The state before a flush or a swap has exactly the writes before it.
 //   - A gap between a base snapshot and the target is an error. Write then leaves no backup.
 //   - Instead of a base snapshot that cannot be read, Write takes that of another replica, or an older one.
+//
+// # One key
+//
+// Past.History lists the changes of a key, and Plan.Value returns its value. A key has the same slot in all databases,
+// so History reads only its partition, and that partition's ancestors up to their splits. So does the plan for a time
+// with Target.Only. History continues after a gap, and reports it.
 //
 // # The age of a target
 //

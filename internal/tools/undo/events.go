@@ -37,15 +37,18 @@ func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event:
 const requestWithin = 15 * time.Second
 
 // Events returns the flushes and swaps in the change log, oldest first.
-func (p *Past) Events(ctx context.Context) (events []Event, err error) {
+func (p *Past) Events(ctx context.Context) ([]Event, error) { return p.newestEvents(ctx, math.MaxInt) }
+
+// newestEvents is Events with a limit on their number.
+func (p *Past) newestEvents(ctx context.Context, limit int) (events []Event, err error) {
 	// Each flush and swap has a record in partition 0.
-	for after, ok := p.spanFrom(0); ok && after < p.Ends[0].Index; {
+	for after, ok := p.spanFrom(0, 0); ok && after < p.Ends[0].Index; {
 		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*changelog.GapError](err); gap || (err == nil && page.Last == after) {
 			for i := range events {
 				events[i].GapFollows = !p.isRepeated(&events[i])
 			}
-			after, ok = p.spanFrom(after + 1)
+			after, ok = p.spanFrom(0, after+1)
 			continue
 		}
 		if err != nil {
@@ -56,6 +59,7 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 				return nil, err
 			}
 		}
+		events = events[max(len(events)-limit, 0):]
 		after = page.Last
 	}
 	events = slices.DeleteFunc(events, func(e Event) bool { return !p.Allows(e.Before()) })
@@ -70,11 +74,11 @@ func (p *Past) isRepeated(e *Event) bool {
 		!slices.ContainsFunc(p.Requests, func(r changelog.Request) bool { return r.Time > at })
 }
 
-// spanFrom returns the beginning of the first span of partition 0 that begins at an index or later.
-func (p *Past) spanFrom(index uint64) (after uint64, ok bool) {
+// spanFrom returns the beginning of the first span of a partition that begins at an index or later.
+func (p *Past) spanFrom(partition int, index uint64) (after uint64, ok bool) {
 	after = math.MaxUint64
 	for _, s := range p.Spans {
-		if s.Partition == 0 && s.After >= index {
+		if s.Partition == partition && s.After >= index {
 			after = min(after, s.After)
 			ok = true
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -17,12 +16,10 @@ import (
 // Load is backup.Backup.Load for the state of an archive. It needs the memory of as many partitions as it
 // has workers.
 func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
-	cut := byPartition(p.Cut)
 	bases := slices.Collect(maps.Values(p.bases))
 	return timeutil.Parallel(ctx, len(bases), workers, func(ctx context.Context, i int) error {
 		defer done(p.past.archive.Base(bases[i]).Bytes)
-		w := &writer{Plan: p, out: loading{newSink()}, cut: cut, applier: redo.NewApplier(types.Table())}
-		return w.fromBase(ctx, bases[i])
+		return p.newWriter(loading{newSink()}, Selection{}).fromBase(ctx, bases[i])
 	})
 }
 

@@ -50,29 +50,38 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	p.Source = source
 	o.Flags |= wire.HistoryEvents | wire.HistoryCommands
 	p.events = changelog.OpenHistory(db, o)
-	pieces, err := source.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
-	if err != nil {
+	var err error
+	if p.Inventory, err = source.inventory(ctx); err != nil {
 		return nil, err
 	}
-	p.Oldest = math.MaxInt64
+	p.Ends, err = source.Ends(ctx)
+	return p, err
+}
+
+// inventory joins the inventories of the nodes that answer.
+func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err error) {
+	pieces, err := r.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
+	if err != nil {
+		return all, err
+	}
+	all.Oldest = math.MaxInt64
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
 			var one changelog.Inventory
 			if err := in.Decode(&one); err != nil {
-				return nil, fmt.Errorf("the list of a node's change log: %w", err)
+				return all, fmt.Errorf("the list of a node's change log: %w", err)
 			}
-			p.ClusterID = one.ClusterID
-			p.Roots = min(one.Roots, changelog.MaxPartitions)
-			p.Oldest = min(p.Oldest, one.Oldest)
-			p.VersionOffset = max(p.VersionOffset, one.VersionOffset)
-			p.Holds = append(p.Holds, one.Holds...)
-			p.Bases = append(p.Bases, one.Bases...)
-			p.Spans = append(p.Spans, one.Spans...)
-			p.Requests = append(p.Requests, one.Requests...)
+			all.ClusterID = one.ClusterID
+			all.Roots = min(one.Roots, changelog.MaxPartitions)
+			all.Oldest = min(all.Oldest, one.Oldest)
+			all.VersionOffset = max(all.VersionOffset, one.VersionOffset)
+			all.Holds = append(all.Holds, one.Holds...)
+			all.Bases = append(all.Bases, one.Bases...)
+			all.Spans = append(all.Spans, one.Spans...)
+			all.Requests = append(all.Requests, one.Requests...)
 		}
 	}
-	p.Ends, err = source.Ends(ctx)
-	return p, err
+	return all, nil
 }
 
 // hasGapAfter reports whether the nodes have listed later records of a partition, but not the next one.

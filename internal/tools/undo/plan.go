@@ -16,6 +16,13 @@ type Target struct {
 	time  int64           // unix ms
 	event uint64          // Event.ID; 0: the state at time
 	batch changelog.Batch // of the event
+	key   *Key            // nil: all keys
+}
+
+// Only returns a target whose state may lack all other keys. A nil key stands for all keys.
+func (t Target) Only(key *Key) Target {
+	t.key = key
+	return t
 }
 
 // At returns the target at the end of a millisecond.
@@ -57,6 +64,9 @@ type Plan struct {
 
 // Plan finds the cut for a target. If the change log does not reach it, the error is a *changelog.GapError.
 func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
+	if cluster, ok := p.Source.(*running); ok && cluster.plansKeyAlone(ctx, target) {
+		return p.planKey(ctx, cluster, target)
+	}
 	left := p.candidates(target)
 	for {
 		plan := &Plan{past: p, target: target, bases: left.newest()}
@@ -188,7 +198,7 @@ func byPartition(p changelog.Position) map[int]changelog.Cursor {
 // baseMargin allows for a difference between the clock of Base.Created and the log time, in ms.
 const baseMargin = 1000
 
-// errFound ends the search of lookBeyond.
+// errFound ends a search of the records.
 var errFound = errors.New("the search has ended")
 
 // lookBeyond continues a merge after the cut, while a base snapshot could have a part of a later transaction.

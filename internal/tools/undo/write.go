@@ -23,11 +23,18 @@ import (
 type Selection struct {
 	Prefixes  []string
 	Databases []int
+	Key       *Key // if it is set, no other key is selected
 }
+
+// All reports whether every key is selected.
+func (s *Selection) All() bool { return s.Key == nil && len(s.Prefixes)+len(s.Databases) == 0 }
 
 // Has reports whether a key is selected. It takes the key as it is stored.
 func (s *Selection) Has(stored []byte) bool {
 	db, key := database.Split(stored)
+	if s.Key != nil {
+		return db == s.Key.Database && string(key) == s.Key.Name
+	}
 	begins := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
 	inDatabase := (len(s.Databases) == 0 && db < database.Count) || slices.Contains(s.Databases, db)
 	return inDatabase && (len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
@@ -40,16 +47,25 @@ const maxLostUploads = 3
 // an error. If a base snapshot is damaged or its node is gone, Write makes a new plan without it, and begins again.
 func (p *Plan) Write(
 	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
-) (*backup.Manifest, error) {
-	for lost := 0; ; {
-		m, err := p.write(ctx, dir, only, o)
-		if errors.Is(err, backup.ErrUploadLost) && lost < maxLostUploads {
-			lost++
-			continue
+) (m *backup.Manifest, err error) {
+	for lost := 0; ; lost++ {
+		err = p.withReadableBases(ctx, func() error {
+			m, err = p.write(ctx, dir, only, o)
+			return err
+		})
+		if !errors.Is(err, backup.ErrUploadLost) || lost == maxLostUploads {
+			return m, err
 		}
+	}
+}
+
+// withReadableBases calls replay. While that fails at a base snapshot, it plans without that one, and calls it again.
+func (p *Plan) withReadableBases(ctx context.Context, replay func() error) error {
+	for {
+		err := replay()
 		bad, ok := errors.AsType[*baseError](err)
 		if !ok || ctx.Err() != nil {
-			return m, err
+			return err
 		}
 		past := *p.past
 		past.Bases = slices.DeleteFunc(slices.Clone(past.Bases), func(b changelog.BaseSnapshot) bool {
@@ -57,7 +73,7 @@ func (p *Plan) Write(
 		})
 		next, noOther := past.Plan(ctx, p.target)
 		if noOther != nil {
-			return nil, fmt.Errorf("%w; and without that base snapshot: %w", err, noOther)
+			return fmt.Errorf("%w; and without that base snapshot: %w", err, noOther)
 		}
 		next.Unreadable = append(p.Unreadable, bad)
 		*p = *next
@@ -88,11 +104,11 @@ func (p *Plan) write(
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{Plan: p, out: out, only: only, cut: byPartition(p.Cut), applier: redo.NewApplier(types.Table())}
+	w := p.newWriter(out, only)
 	for partition := range partitions {
 		if base, ok := p.bases[partition]; ok {
 			err = w.fromBase(ctx, base)
-		} else if _, exists := w.cut[partition]; !exists { // a later number was split off first
+		} else if _, exists := w.cut[partition]; !exists { // it is split off later, or the target does not need it
 			err = out.Add(ctx, partition, 0, nil)
 		}
 		if err != nil {
@@ -114,6 +130,10 @@ type writer struct {
 	only    Selection
 	cut     map[int]changelog.Cursor
 	applier *redo.Applier
+}
+
+func (p *Plan) newWriter(out output, only Selection) *writer {
+	return &writer{Plan: p, out: out, only: only, cut: byPartition(p.Cut), applier: redo.NewApplier(types.Table())}
 }
 
 func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) error {
@@ -140,40 +160,40 @@ func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) erro
 	return w.replay(ctx, table, base.Cursor)
 }
 
+// freeAfterBytes is the size of the ops after which replay frees the values that they have deleted.
+const freeAfterBytes = 64 << 10
+
 // replay applies the records from a cursor to the cut, and writes the partition's file. It also writes those
 // of the children without a base snapshot.
 func (w *writer) replay(ctx context.Context, table *store.Table, at changelog.Cursor) error {
 	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
-	for last := w.cut[at.Partition].Index; at.Index < last; {
-		page, err := w.past.Source.Read(ctx, at.Partition, at.Index)
-		if err == nil && page.Last == at.Index {
-			err = &changelog.GapError{Partition: at.Partition, After: at.Index}
+	span := changelog.Span{Partition: at.Partition, After: at.Index, Last: w.cut[at.Partition].Index}
+	applied := 0
+	err := w.past.eachRecord(ctx, span, 0, func(r *changelog.Record) error {
+		if err := w.applier.Apply(table, r); err != nil {
+			return fmt.Errorf("partition %d: %w", at.Partition, err)
 		}
-		if err != nil {
-			return err
+		applied += len(r.Ops)
+		if applied >= freeAfterBytes {
+			table.FreeGarbage()
+			applied = 0
 		}
-		for i := 0; i < len(page.Records) && page.Records[i].Index <= last; i++ {
-			r := &page.Records[i]
-			if err := w.applier.Apply(table, r); err != nil {
-				return fmt.Errorf("partition %d: %w", at.Partition, err)
-			}
-			if r.Split.At == 0 {
-				continue
-			}
-			if err := w.split(ctx, table, r, end); err != nil {
-				return err
-			}
-			end = r.Split.At
+		if r.Split.At == 0 {
+			return nil
 		}
-		at.Index = min(page.Last, last)
-		table.FreeGarbage()
+		err := w.split(ctx, table, r, end)
+		end = r.Split.At
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	if err := w.checkStandby(table); err != nil {
 		return err
 	}
 	entries := filtered{table.NewView(), func(key []byte) bool { return ring.Slot(key) < end && w.only.Has(key) }}
 	defer entries.Close()
-	return w.out.Add(ctx, at.Partition, at.Index, entries)
+	return w.out.Add(ctx, at.Partition, span.Last, entries)
 }
 
 // checkStandby refuses the state of a standby that has writes after the target. A standby's log time is
@@ -197,7 +217,9 @@ func (w *writer) checkStandby(table *store.Table) error {
 
 // split replays a new partition, unless it has a base snapshot. It gets the parent's slots below end.
 func (w *writer) split(ctx context.Context, parent *store.Table, r *changelog.Record, end uint16) (err error) {
-	if _, ok := w.bases[r.Split.Into]; ok {
+	_, hasBase := w.bases[r.Split.Into]
+	_, needed := w.cut[r.Split.Into]
+	if hasBase || !needed {
 		return nil
 	}
 	child := store.New(store.Options{})

@@ -2,7 +2,8 @@
 import { ask, tell } from './dialog.js';
 import { databases, h, put, table } from './dom.js';
 import { counted, span } from './format.js';
-import { patternOf, pipeline } from './redis.js';
+import { historyOf } from './history.js';
+import { patternOf, pipeline, raw } from './redis.js';
 import { post } from './server.js';
 import { state } from './state.js';
 import { sizeOf, Value } from './value.js';
@@ -34,7 +35,9 @@ function search() {
   query = { database: +database.value, pattern: patternOf(pattern.value), type: type.value };
   keys = [];
   cursor = '';
-  put(value, h('p', { class: 'none' }, 'Choose a key to see its value.'));
+  // The search cannot find a deleted key, so offer the history of the name as it was typed.
+  const history = pattern.value !== '' && state.live.rights.read && historyOf(query.database, raw(pattern.value));
+  put(value, h('p', { class: 'none' }, 'Choose a key to see its value.'), history);
   return further();
 }
 
@@ -82,7 +85,7 @@ function removeAll() {
 
 async function look(k) {
   const root = h('div'); // its own, so that a late reply for an earlier key is not shown
-  put(value, root);
+  put(value, root, historyOf(query.database, atob(k.key)));
   await new Value(root, query.database, atob(k.key), now => {
     if (now) Object.assign(k, now);
     else keys = keys.filter(other => other !== k);

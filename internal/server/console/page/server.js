@@ -13,7 +13,7 @@ async function answer(path, options) {
 }
 
 export const get = path => answer(path);
-export const post = (path, body) => answer(path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
+export const post = (path, body, signal) => answer(path, { ...signal && { signal }, method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
 
 // every repeats work until the page is hidden or stop says so, with a pause after each time, so that a slow node is not asked more.
 export function every(ms, work) {

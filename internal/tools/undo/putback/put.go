@@ -101,6 +101,14 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (C
 
 func selectedKeys(ctx context.Context, db *client.Client, only undo.Selection) (map[string]struct{}, error) {
 	keys := map[string]struct{}{}
+	if only.Key != nil {
+		stored := string(only.Key.Stored())
+		count, err := db.Do(ctx, "EXISTS", stored)
+		if count == int64(1) {
+			keys[stored] = struct{}{}
+		}
+		return keys, err
+	}
 	for e, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes()) {
 		if err != nil {
 			return nil, err

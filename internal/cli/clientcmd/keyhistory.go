@@ -1,0 +1,160 @@
+package clientcmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// The most bytes of one change that history prints.
+const (
+	changeBytesInText = 1 << 10
+	changeBytesInJSON = 64 << 10
+)
+
+// keyChange is a change in the JSON of history KEY.
+type keyChange struct {
+	Time string `json:"time"`
+	feedCommand
+	OmittedBytes int         `json:"omitted_bytes,omitempty"`
+	Event        *undo.Event `json:"event,omitempty"`
+}
+
+// listChanges prints the history of a key.
+func (a *app) listChanges(ctx context.Context, job *historyJob, key undo.Key) (err error) {
+	o := undo.HistoryOptions{MaxChanges: job.limit, MaxArgBytes: changeBytesInText}
+	if a.json {
+		o.MaxArgBytes = changeBytesInJSON
+	}
+	if job.limit == 0 {
+		o.MaxChanges = math.MaxInt
+	}
+	if job.since != "" {
+		if o.Since, err = pastTime("--since", job.since, a.Now()); err != nil {
+			return err
+		}
+	}
+	past, _, err := a.openPast(ctx, job.archive)
+	if err != nil {
+		return err
+	}
+	history, err := past.History(ctx, key, o)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return a.printJSON(historyJSON(key, history))
+	}
+	var out strings.Builder
+	for _, c := range history.Changes {
+		fmt.Fprintf(&out, "%s  %s\n", a.outStyle().dim(archive.FormatTime(c.Time)), changeText(&c, key))
+	}
+	if len(history.Changes) == 0 {
+		fmt.Fprintf(&out, "no changes of %.100q in database %d\n", key.Name, key.Database)
+	}
+	return a.printf("%s\n%s\n", &out, strings.Join(history.Notes(), "\n"))
+}
+
+func historyJSON(key undo.Key, history *undo.History) map[string]any {
+	changes := make([]keyChange, len(history.Changes))
+	for i, c := range history.Changes {
+		changes[i] = keyChange{archive.FormatTime(c.Time), commandJSON(c.Database, c.Time, c.Args), c.OmittedBytes, c.Event}
+	}
+	fields := keyFields(key.Name)
+	fields["database"] = key.Database
+	fields["changes"] = changes
+	fields["omitted_changes"] = history.Omitted
+	fields["since_ms"] = history.Since
+	fields["gaps"] = append([]undo.Gap{}, history.Gaps...)
+	return fields
+}
+
+// changeText returns a change as it would be typed in the shell, with remarks in brackets.
+func changeText(c *undo.Change, key undo.Key) string {
+	words := make([]string, len(c.Args))
+	for i, arg := range c.Args {
+		words[i] = resp.OneLine(arg)
+		if len(arg) == 0 || strings.ContainsAny(string(arg), ` "'`) {
+			words[i] = resp.Quote(arg)
+		}
+	}
+	text := strings.Join(words, " ")
+	if c.OmittedBytes > 0 {
+		text += fmt.Sprintf("… (%s more)", byteSize(int64(c.OmittedBytes)))
+	}
+	if c.Database >= 0 && c.Database != key.Database {
+		text += fmt.Sprintf("  (in database %d)", c.Database)
+	}
+	if e := c.Event; e != nil {
+		text += fmt.Sprintf("  (event %d: %s", e.ID, e.Command)
+		if e.User != "" {
+			text += fmt.Sprintf(" by %s from %s", resp.OneLine(e.User), resp.OneLine(e.Client))
+		}
+		text += ")"
+	}
+	return text
+}
+
+// printValueAt prints the value that a key had at the time of --at.
+func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) error {
+	at, err := pastTime("--at", job.at, a.Now())
+	if err != nil {
+		return err
+	}
+	past, archived, err := a.openPast(ctx, job.archive)
+	if err != nil {
+		return err
+	}
+	target := undo.At(at).Only(&key)
+	release, err := a.retain(ctx, past, target, true)
+	if err != nil {
+		return err
+	}
+	defer release()
+	plan, err := a.plan(ctx, past, archived, target)
+	if err != nil {
+		return err
+	}
+	if _, limited := plan.Complete(); limited {
+		a.warnf("the archive ends with %s", plan.Describe())
+	}
+	if !a.shell {
+		a.replies.choose(a.OutTerminal, a.json)
+	}
+	protocol := a.replies.version
+	if a.json {
+		protocol = 3 // also for a single line of the shell
+	}
+	value, err := plan.Value(ctx, key, protocol)
+	if err != nil {
+		return err
+	}
+	return a.printOldValue(key, at, &value)
+}
+
+// printOldValue prints only the value on standard output, so that a script can use it.
+func (a *app) printOldValue(key undo.Key, at time.Time, v *undo.Value) error {
+	fields := keyFields(key.Name)
+	fields["database"] = key.Database
+	fields["time"] = preciseTime(at)
+	fields["type"] = v.Type
+	state := "had the type " + v.Type
+	if v.Reply.Null {
+		state = "did not exist"
+	}
+	if v.ExpireAt != 0 {
+		fields["expires"] = archive.FormatTime(v.ExpireAt)
+		state += ", and was to expire at " + archive.FormatTime(v.ExpireAt)
+	}
+	a.informf("at %s, the key %s", preciseTime(at), state)
+	text := a.formatReply(v.Command, &v.Reply)
+	fields["value"] = json.RawMessage(text)
+	return a.printEither(string(text), fields)
+}

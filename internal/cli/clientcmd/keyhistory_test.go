@@ -1,0 +1,227 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// recording is a server or cluster with a change log, on a simulated clock.
+type recording struct {
+	*testing.T
+	world
+	cluster *vegadb.DevCluster
+}
+
+func withRecording(t *testing.T, nodes, partitions int, test func(r recording)) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
+			c.Partitions = partitions
+			c.History = 5 * time.Minute
+		})
+		test(recording{t, world{flags: []string{"--addr", cluster.Addrs()[0]}}, cluster})
+	})
+}
+
+// do runs lines of the shell, and returns their output.
+func (r recording) do(lines ...string) string {
+	r.Helper()
+	r.stdin = strings.Join(lines, "\n") + "\n"
+	got := r.run(r.T)
+	if got.code != exitOK {
+		r.Fatalf("%.200q has failed: %+v", lines, got)
+	}
+	return got.out
+}
+
+func (r recording) want(line, want string) {
+	r.Helper()
+	if got := r.do(line); !matches(got, want) {
+		r.Errorf("%s prints %q, want %q", line, got, want)
+	}
+}
+
+// moment returns a time between the earlier writes and the later ones.
+func (r recording) moment() string {
+	time.Sleep(2 * time.Second)
+	return preciseTime(time.Now().Add(-time.Second))
+}
+
+type printedHistory struct {
+	Changes []keyChange
+	Gaps    []undo.Gap
+}
+
+func (r recording) wantChanges(args, want string) (h printedHistory) {
+	r.Helper()
+	if err := json.Unmarshal([]byte(r.do("history --json "+args)), &h); err != nil {
+		r.Fatal(err)
+	}
+	var changes []string
+	for _, c := range h.Changes {
+		changes = append(changes, strings.Join(c.Args, " "))
+	}
+	if got := strings.Join(changes, "; "); got != want {
+		r.Errorf("history %s lists %q, want %q", args, got, want)
+	}
+	return h
+}
+
+func (r recording) snapshot() {
+	for _, node := range r.cluster.Nodes() {
+		if err := node.Snapshot(r.Context()); err != nil {
+			r.Fatal(err)
+		}
+	}
+}
+
+func TestHistory_ListsExactlyTheChangesOfAKey(t *testing.T) {
+	withRecording(t, 1, 4, func(r recording) {
+		r.do("mset a 1 a* 2 ab 3", `set "" empty`, `set "\x00db3a" binary`, "incr a", "copy a {a}2", "move a 3",
+			"copy {a}2 a db 4", "rename {a}2 a", "swapdb 3 5", "select 5", "flushdb", "select 0",
+			`eval "redis.call('FLUSHDB')" 0`, "flushall")
+		r.wantChanges("a", "SET a 1; SET a 2; MOVE a 3; RENAME {a}2 a; DEL a; FLUSHALL")
+		r.wantChanges("a --database 3", "MOVE a 3; SWAPDB 3 5; FLUSHALL")
+		r.wantChanges("a --database 4", "COPY {a}2 a db 4; FLUSHALL")
+		r.wantChanges("a --database 5", "SWAPDB 3 5; FLUSHDB; FLUSHALL")
+		r.wantChanges("a*", "SET a* 2; DEL a*; FLUSHALL")
+		r.wantChanges(`""`, "SET  empty; DEL ; FLUSHALL")
+		r.wantChanges(`"\x00db3a"`, "SET \x00db3a binary; DEL \x00db3a; FLUSHALL")
+		r.wantChanges("a --limit 2", "DEL a; FLUSHALL")
+		r.want("history a --limit 2", "~the newest 2 of 6 changes")
+		r.want("history a", "~FLUSHDB 0 (script or transaction) by default")
+		r.want("history a", "~FLUSHALL by default")
+
+		since := r.moment()
+		r.do("set a new", "set large "+strings.Repeat("x", 5000))
+		r.wantChanges("a --since "+since, "SET a new")
+		r.want("changes --limit 2 --since "+since, "~\t0\tSET\ta\tnew\n")
+		r.want("history large", "~KiB more)")
+	})
+}
+
+func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
+	cases := map[string]struct{ write, read string }{
+		"string":    {"set k v ex 3", "get k"},
+		"hash":      {"hsetex k ex 3 fields 1 f v", "hgetall k"},
+		"list":      {"rpush k" + strings.Repeat(" a b", 5000), "lrange k 0 -1"},
+		"set":       {"sadd k a", "smembers k"},
+		"zset":      {"zadd k 1.5 a", "zrange k 0 -1 withscores"},
+		"stream":    {"xadd k * f v", "xrange k - +"},
+		"ReJSON-RL": {"json.set k $ [1,2]", "json.get k"},
+		"MBbloom--": {"bf.add k a", "bf.info k"},
+	}
+	withRecording(t, 1, 2, func(r recording) {
+		for _, kind := range types.Table().Types() {
+			c, ok := cases[kind.Name]
+			if !ok {
+				r.Fatalf("add a case for the type %s", kind.Name)
+			}
+			r.do(c.write)
+			want := r.do(c.read)
+			at := r.moment()
+			if strings.Contains(c.write, " ex ") {
+				time.Sleep(2 * time.Second)
+			} else {
+				r.do("del k")
+			}
+			r.want("history k --at "+at, want)
+			r.want("history k --json --at "+r.moment(), `~"type":"none","value":null`)
+		}
+	})
+}
+
+func TestHistory_FollowsAKeyThroughSplitsAndAFailover(t *testing.T) {
+	withRecording(t, 3, 1, func(r recording) {
+		for i := range 2 { // a moves in both splits, and b in none
+			r.do(fmt.Sprintf("mset a %d b %[1]d", i))
+			r.moment()
+			suite.Eventually(r.T, "the split is accepted", func() bool {
+				return r.run(r.T, "cluster", "split", fmt.Sprint(i), "--force").code == exitOK
+			})
+			r.moment()
+		}
+		r.do("mset a 2 b 2")
+		r.moment()
+		r.do("flushall")
+		check := func(key string) {
+			h := r.wantChanges(key, fmt.Sprintf("SET %s 0; SET %[1]s 1; SET %[1]s 2; FLUSHALL", key))
+			for i, c := range h.Changes[:3] {
+				r.want("history "+key+" --at "+c.Time, fmt.Sprintln(i))
+			}
+		}
+		check("a")
+		r.snapshot()
+		if err := r.cluster.Stop(r.Context(), 2); err != nil {
+			r.Fatal(err)
+		}
+		check("a")
+		check("b")
+	})
+}
+
+func TestHistory_NamesGapsAndHidesWhatIsTooOld(t *testing.T) {
+	withRecording(t, 1, 1, func(r recording) {
+		r.do("set k first")
+		first := r.moment()
+		r.snapshot()
+		r.do("set k lost")
+		lost := r.moment()
+		r.do("set k also-lost")
+		r.moment()
+		files, _ := filepath.Glob(filepath.Join(r.cluster.Nodes()[0].Settings().DataDir, "history", "*.open"))
+		for _, path := range files {
+			if err := os.Remove(path); err != nil {
+				r.Fatal(err)
+			}
+		}
+		time.Sleep(time.Minute)
+		r.do("set k last")
+		if h := r.wantChanges("k", "SET k first; SET k last"); len(h.Gaps) != 1 {
+			r.Errorf("the gaps are %v, want one", h.Gaps)
+		}
+		r.run(r.T, "history", "k", "--at", lost).want(r.T, exitCondition, "", "~has a gap")
+
+		time.Sleep(4 * time.Minute)
+		r.wantChanges("k", "SET k last")
+		r.want("history k", "~reaches back to 20")
+		r.run(r.T, "history", "k", "--at", first).want(r.T, exitCondition, "", "~older than the setting history")
+		r.run(r.T, "changes", "--since", first).want(r.T, exitCondition, "", "~older than the setting history")
+	})
+}
+
+func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
+	withRecording(t, 1, 4, func(r recording) {
+		r.do(`mset a old ab old a* old "" old`, "ft.create old schema n numeric", "select 3", "rpush a old")
+		to := r.moment()
+		r.do("swapdb 0 3", "flushall", "mset a new b new bb new", "ft.create new schema n numeric")
+		r.want("undo --key a --to "+to, "~still there: 1 key, kept")
+		r.want("undo --key b --exact --dry-run --to "+to, "~made later: 1 key, would be deleted")
+		r.want("mget a b", "new\nnew\n")
+		for _, key := range []string{"a*", "b", `""`} {
+			r.do("undo --exact --to " + to + " --key " + key)
+		}
+		r.want(`mget a ab a* b bb ""`, "new\n\nold\n\nnew\nold\n")
+		r.do("undo --key a --overwrite --before last")
+		r.want("lrange a 0 -1", "old\n")
+		r.want("select 3\nundo --key a --to "+to, "~missing now: 1 key, written")
+		r.want("undo --key a --database 3 --dry-run --to "+to, "~still there: 1 key")
+		r.want("select 3\nkeys *", "OK\na\n")
+		r.want("ft._list", "new\n")
+		r.run(r.T, "undo", "--to", to, "--key", "a", "--prefix", "b").want(r.T, exitUsage, "", "~exactly one key")
+	})
+}

@@ -1,0 +1,57 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// historyWithin limits a search of the change log. The admin server ends a response after 90 s.
+const historyWithin = time.Minute
+
+type historyRequest struct {
+	Database int    `json:"database"`
+	Key      []byte `json:"key"`
+}
+
+// history lists the changes of a key. Searches take turns, and end when the browser cancels its request.
+func (c *Console) history(w http.ResponseWriter, r *http.Request) {
+	user := userOf(r)
+	refusal := request.AuthorizeHistory(user)
+	if !user.MayAdmin() {
+		refusal = user.Deny(r.URL.Path, auth.Administer)
+	}
+	if refusal != nil {
+		http.Error(w, refusal.Error(), http.StatusForbidden)
+		return
+	}
+	var asked historyRequest
+	if !c.mayRead(w) || !readJSON(w, r, &asked, 2*maxRequestBytes) { // the longest key, in base64
+		return
+	}
+	if asked.Database < 0 || asked.Database >= database.Count {
+		http.Error(w, "there is no such database", http.StatusBadRequest)
+		return
+	}
+	select {
+	case c.searchingLog <- struct{}{}:
+		defer func() { <-c.searchingLog }()
+	case <-time.After(commandWithin):
+		fail(w, errBusy)
+		return
+	case <-r.Context().Done():
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), historyWithin)
+	defer cancel()
+	history, err := c.opts.History(ctx, asked.Database, asked.Key)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("the search takes too long for the console: use vega-client history (%w)", err)
+	}
+	respond(w, history, err)
+}
