@@ -22,6 +22,8 @@ type History interface {
 	Ends(ctx context.Context) (Position, error)
 	// EndsAfter is like Ends, but returns an error unless the cluster can continue after from.
 	EndsAfter(ctx context.Context, from Position) (Position, error)
+	// EndsOf returns the ends of some partitions, with their splits.
+	EndsOf(ctx context.Context, partitions []int) ([]End, error)
 	// FormatPosition and ParsePosition convert between a position and its text, which names the cluster.
 	FormatPosition(Position) string
 	ParsePosition(text string) (Position, error)

@@ -37,7 +37,8 @@ func (a *app) listChanges(ctx context.Context, job *historyJob, key undo.Key) (e
 		o.MaxChanges = math.MaxInt
 	}
 	if job.since != "" {
-		if o.Since, err = pastTime("--since", job.since, a.Now()); err != nil {
+		o.Since, err = pastTime("--since", job.since, a.Now())
+		if err != nil {
 			return err
 		}
 	}

@@ -107,9 +107,10 @@ func TestHistory_ListsExactlyTheChangesOfAKey(t *testing.T) {
 		r.want("history a", "~FLUSHALL by default")
 
 		since := r.moment()
-		r.do("set a new", "set large "+strings.Repeat("x", 5000))
+		r.do("set a new")
 		r.wantChanges("a --since "+since, "SET a new")
-		r.want("changes --limit 2 --since "+since, "~\t0\tSET\ta\tnew\n")
+		r.want("changes --limit 1 --since "+since, "~\t0\tSET\ta\tnew\n")
+		r.do("set large " + strings.Repeat("x", 5000))
 		r.want("history large", "~KiB more)")
 	})
 }

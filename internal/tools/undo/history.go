@@ -118,7 +118,8 @@ func (s *historySearch) readSpan(ctx context.Context, cluster *running, span cha
 			return err
 		}
 		if !s.past.hasGapAfter(span.Partition, gap.After) { // the nodes have deleted files since they listed them
-			if s.past.Inventory, err = cluster.inventory(ctx); err != nil {
+			s.past.Inventory, err = cluster.inventory(ctx)
+			if err != nil {
 				return err
 			}
 		}

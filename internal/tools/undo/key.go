@@ -40,9 +40,7 @@ func (r *running) spansOf(ctx context.Context, key Key) ([]changelog.Span, error
 				numbers = append(numbers, number)
 			}
 		}
-		ends, err := r.History.(interface {
-			EndsOf(context.Context, []int) ([]changelog.End, error)
-		}).EndsOf(ctx, numbers)
+		ends, err := r.EndsOf(ctx, numbers)
 		if err != nil {
 			return nil, err
 		}

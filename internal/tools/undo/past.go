@@ -51,7 +51,8 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	o.Flags |= wire.HistoryEvents | wire.HistoryCommands
 	p.events = changelog.OpenHistory(db, o)
 	var err error
-	if p.Inventory, err = source.inventory(ctx); err != nil {
+	p.Inventory, err = source.inventory(ctx)
+	if err != nil {
 		return nil, err
 	}
 	p.Ends, err = source.Ends(ctx)
