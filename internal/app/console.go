@@ -5,12 +5,15 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
 	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/tools/memscan"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -21,6 +24,7 @@ func (n *Node) newConsole() *console.Console {
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowLog.Commands, Logger: n.logger,
 		AskPeers: n.askPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
+		ScanMemory: n.scanMemory,
 	}
 	if !n.cfg.InMemory {
 		o.FreeDisk = func() (uint64, error) { return vfs.OS().Free(n.cfg.DataDir) }
@@ -87,4 +91,31 @@ func (n *Node) connectUser(user *auth.User, from netip.AddrPort) net.Conn {
 	here, there := net.Pipe()
 	n.server.ServeUser(there, from, user)
 	return here
+}
+
+// scanMemory is console.Options.ScanMemory.
+func (n *Node) scanMemory(ctx context.Context, user *auth.User, wanted keystats.Request, send func(any) error) error {
+	const listed, reportEvery = 25, 500 * time.Millisecond
+	if user.Guest {
+		return auth.ErrLoading
+	}
+	db, err := n.connectCluster(ctx, "console")
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	wanted.Rules = user.Delegation()
+	scan := memscan.New(db, wanted)
+	var sent time.Time
+	for more := true; more && err == nil; {
+		more = scan.Next(ctx)
+		if now := n.users.Current(user); now == nil || now.Rules() != user.Rules() {
+			return errors.New("your rights have changed: scan again")
+		}
+		if !more || time.Since(sent) >= reportEvery {
+			err = send(scan.Report(listed))
+			sent = time.Now()
+		}
+	}
+	return err
 }

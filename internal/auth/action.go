@@ -20,6 +20,7 @@ const (
 	Expire
 	Persist
 	Scan
+	MemoryUsage
 	Count
 	Flush
 	Snapshot
@@ -41,7 +42,7 @@ var actionCommands = [...]struct {
 	name string
 	use  KeyUse
 }{
-	Get: {"get", UseRead}, Dump: {"dump", UseRead},
+	Get: {"get", UseRead}, Dump: {"dump", UseRead}, MemoryUsage: {"memory|usage", UseRead},
 	Set: {"set", UseWrite}, Restore: {"restore", UseWrite}, Delete: {"del", UseWrite},
 	Increment: {"incrby", readWrite}, Expire: {"expire", UseWrite}, Persist: {"persist", UseWrite},
 	Scan: {name: "scan"}, Count: {name: "dbsize"}, Flush: {name: "flushall"}, Snapshot: {name: "bgsave"},

@@ -58,6 +58,8 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	switch r.Query.Code {
 	case wire.OpCount:
 		return c.afterBatches(r, out, c.count)
+	case wire.OpMemory:
+		return e.scanMemory(r)
 	case wire.OpWatch:
 		return e.Watch(r.Query, c.client)
 	case wire.OpHistory:

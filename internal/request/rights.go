@@ -100,7 +100,7 @@ func ActionOf(op wire.Op) auth.Action {
 		return auth.Expire
 	case wire.OpPersist:
 		return auth.Persist
-	case wire.OpScan:
+	case wire.OpScan, wire.OpMemory:
 		return auth.Scan
 	case wire.OpCount:
 		return auth.Count
@@ -144,4 +144,14 @@ func authorizeWatch(user *auth.User, op wire.Op, key []byte, isPrefix bool) erro
 // MayStillWatch checks a client's right to a key or prefix again, after its native WATCH or HISTORY has waited.
 func MayStillWatch(client Client, op wire.Op, key []byte, isPrefix bool) error {
 	return authorizeWatch(client.PresentUser(), op, key, isPrefix)
+}
+
+// AuthorizeMemoryScan returns an error unless a user may list keys and ask for their sizes.
+func AuthorizeMemoryScan(user *auth.User) error {
+	for _, action := range []auth.Action{auth.Scan, auth.MemoryUsage} {
+		if !user.May(action) {
+			return user.Deny(NameOf(wire.OpMemory), action)
+		}
+	}
+	return nil
 }

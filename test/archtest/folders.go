@@ -27,7 +27,7 @@ var mayImport = map[string]string{
 
 	// The assembly of a node.
 	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
-		"tools/archive tools/undo types",
+		"tools/archive tools/memscan tools/undo types",
 
 	// Front ends. They reach the data through a request.Backend.
 	"server": "auth request server/metrics server/native server/netloop server/pubsub server/redis " +
@@ -51,7 +51,7 @@ var mayImport = map[string]string{
 	// The middle: from a request to the log. Data types do not import each other.
 	"auth/...":   "command",
 	"request":    "auth cluster/ring command script storage/store",
-	"engine":     belowEngine + "engine/...",
+	"engine":     belowEngine + "engine/... storage/snapshot",
 	"engine/...": belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve",
 	"engine/optimistic": belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve " +
 		"search/definitions search/schema types/json",

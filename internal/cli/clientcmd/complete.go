@@ -47,7 +47,7 @@ func (s *session) complete(before string) (head string, candidates []string) {
 		return head, nil
 	case strings.HasPrefix(word, "-"):
 		return head, startingWith(flagNames(cmd), word)
-	case cmd.Name() == "cluster" && len(rest) == 0:
+	case len(rest) == 0 && (cmd.Name() == "cluster" || cmd.Name() == "memory"):
 		return head, startingWith(append(names, commandNames(cmd)...), word)
 	case slices.Contains([]string{"dump", "load", "backup", "restore", "verify"}, cmd.Name()) ||
 		strings.HasSuffix(words[len(words)-1], "file") || words[len(words)-1] == "--plot":

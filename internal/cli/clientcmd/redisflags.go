@@ -114,7 +114,7 @@ func flagError(cmd *cobra.Command, err error) error {
 }
 
 // isRedisCommand reports whether words go to the server as they are. The others are a command of this
-// program. Four names are both: SCAN has a cursor, RESTORE has more than one argument, and otherwise
+// program. Some names are both: SCAN and MEMORY have an argument, RESTORE has more than one, and otherwise
 // dump, restore and cluster nodes in lower case are the program's.
 func isRedisCommand(root *cobra.Command, words []string) bool {
 	own := subcommand(root, words[0])
@@ -124,7 +124,7 @@ func isRedisCommand(root *cobra.Command, words []string) bool {
 		return own == nil && !strings.HasPrefix(words[0], "__complete")
 	case own.Name() == "dump":
 		return words[0] != own.Name()
-	case own.Name() == "scan":
+	case own.Name() == "scan", own.Name() == "memory":
 		return hasArguments(words, 1)
 	case own.Name() == "restore":
 		return words[0] != own.Name() || hasArguments(words, 2)

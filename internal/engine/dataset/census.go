@@ -18,13 +18,19 @@ import (
 // This file has the statistics that no write keeps up to date. They visit all keys, so they run in the
 // background.
 
-// visitAll visits the entries of a partition that have not expired at now (unix ms), with a stripe locked.
-func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.Entry)) error {
-	live := func(entry *store.Entry) {
+// OnlyLive returns a visitor for a scan of p's table. It passes on the entries that belong to p, and have not
+// expired at now (unix ms).
+func (d *Dataset) OnlyLive(p *partition.Partition, now int64, visit func(*store.Entry)) func(*store.Entry) {
+	return func(entry *store.Entry) {
 		if !command.Expired(entry.ExpireAt, now) && d.belongs(entry, p.Number) {
 			visit(entry)
 		}
 	}
+}
+
+// visitAll visits the live entries of a partition, with a stripe locked.
+func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.Entry)) error {
+	live := d.OnlyLive(p, now, visit)
 	for cursor, more := uint64(0), true; more && d.Leadership.HasReplica(p); more = cursor != 0 {
 		cursor = p.Table.Scan(cursor, request.KeyStep, live)
 		if d.Ctx.Err() != nil {

@@ -17,6 +17,7 @@ const (
 	OpCount    Op = 4
 	OpWatch    Op = 5 // see WatchBody
 	OpHistory  Op = 6 // see HistoryBody; needs the right to read all keys
+	OpMemory   Op = 7 // see package keystats
 
 	OpPut        Op = 32
 	OpDelete     Op = 33
@@ -57,6 +58,7 @@ var ops = [256]struct {
 	OpCount:    {"COUNT", CountListed | CountByDatabase},
 	OpWatch:    {"WATCH", WatchPrefix | WatchBegin | WatchEvents},
 	OpHistory:  {"HISTORY", allFlags},
+	OpMemory:   {"MEMORY", 0},
 
 	OpPut:        {"PUT", allFlags},
 	OpDelete:     {"DELETE", WriteIfVersion | WriteReturnOld},
@@ -66,7 +68,7 @@ var ops = [256]struct {
 	OpWriteBatch: {"WRITEBATCH", 0},
 
 	OpPing:     {"PING", 0},
-	OpStats:    {"STATS", 0},
+	OpStats:    {"STATS", StatsOfNodes},
 	OpTopology: {"TOPOLOGY", 0},
 	OpSnapshot: {"SNAPSHOT", SnapshotWait},
 	OpFlush:    {"FLUSH", 0},
@@ -129,6 +131,9 @@ const (
 	ExpireIfLater   uint8 = 1 << 2 // only if the new expiry is later
 	ExpireIfEarlier uint8 = 1 << 5 // only if the new expiry is earlier
 )
+
+// StatsOfNodes is a flag of STATS. A proxy then returns the statistics of all nodes that answer, one after the other.
+const StatsOfNodes uint8 = 1 << 0
 
 // Flags of COUNT.
 const (

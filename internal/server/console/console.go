@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -46,6 +47,8 @@ type Options struct {
 	// AskPeers passes a request to [Console.Report] of the other nodes, and returns the replies by
 	// node id. It may be nil.
 	AskPeers func(ctx context.Context, request []byte) map[string][]byte
+	// ScanMemory scans the keys that a user may read. It sends the report so far from time to time, and at the end.
+	ScanMemory func(ctx context.Context, user *auth.User, wanted keystats.Request, send func(report any) error) error
 	// FreeDisk returns the free bytes on the disk of the data directory. It may be nil.
 	FreeDisk func() (uint64, error)
 	// HotKeys, SlowCommands and Audited are those of the server.
@@ -63,6 +66,7 @@ type Console struct {
 	recorder *Recorder
 	requests *auth.Limiter // per address
 	running  chan struct{} // requests that execute commands
+	scanning chan struct{} // memory scans
 	sending  sync.Mutex    // held while a backup is sent
 	cache    statusCache
 	guard    http.CrossOriginProtection
@@ -88,6 +92,7 @@ func New(o Options) *Console {
 		running:  make(chan struct{}, commandsAtOnce),
 
 		searchingLog: make(chan struct{}, 1),
+		scanning:     make(chan struct{}, scansAtOnce),
 	}
 	c.recorder.freeDisk = o.FreeDisk
 	files, err := fs.Sub(page, "page")
@@ -106,6 +111,7 @@ func New(o Options) *Console {
 		"GET /console/activity":      c.activity,
 		"POST /console/keys":         c.keys,
 		"POST /console/pipeline":     c.pipeline,
+		"POST /console/memory":       c.memory,
 		"POST /console/command":      c.command,
 		"POST /console/consequences": c.consequences,
 		"POST /console/admin":        c.admin,

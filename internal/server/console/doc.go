@@ -15,7 +15,8 @@
 //	GET  /console/activity  hot keys and slow commands of all nodes
 //	POST /console/keys      a search by pattern and type, in steps
 //	POST /console/command   executes a command that a person has typed
-//	POST /console/pipeline  executes the commands with which the page reads, edits and measures values
+//	POST /console/pipeline  executes the commands with which the page reads and edits values
+//	POST /console/memory    scans the memory of all keys, and streams its reports
 //	POST /console/admin     an administrative request of the native protocol; /console/consequences says
 //	                        before what it would do
 //	POST /console/backup    a tar archive with the whole cluster

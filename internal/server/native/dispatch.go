@@ -121,12 +121,15 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return s.serveBatch(req)
 	case wire.OpCommand:
 		return s.serveCommand(req)
-	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch, wire.OpHistory:
+	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch, wire.OpHistory, wire.OpMemory:
 		return s.serveQuery(req)
 	case wire.OpPing:
 		s.servePing(req)
 		return nil
 	case wire.OpStats:
+		if req.OpFlags&wire.StatsOfNodes != 0 && s.conn.Ready && !s.conn.Login.Early && s.conn.UsesProxy() {
+			return s.serveQuery(req)
+		}
 		return serveStats(s, req)
 	case wire.OpTopology:
 		return serveTopology(s, req)

@@ -93,17 +93,24 @@ func TestConsole_ValuesHavePagesOrdersGroupsAndEditors(t *testing.T) {
 	p.Wait(`document.querySelector('.list').textContent.includes('No key matches')`)
 }
 
-func TestConsole_MemoryIsShownByPrefixAndASampleIsCalledOne(t *testing.T) {
+func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
 	n := node(t)
 	run(t, n, `for i = 1, 12000 do redis.call('SET', 'user:' .. i % 3 .. ':' .. i, 'v') end
+		redis.call('SET', 'secret', 'v')
+		redis.call('SELECT', 3)
 		redis.call('SETRANGE', 'big', 1000000, 'x')`)
+	send(t, n.Addr(), "ACL", "SETUSER", "default", "resetkeys", "~user:*", "~big")
 	p := browser.Open(t, page(n, "memory"))
-	press(p, "#memory", "Measure")
-	p.Wait(`/A sample of 1[01],\d+ keys of 12,001/.test(document.querySelector('.scanned').textContent)`)
-	press(p, "#memory", "Measure more")
+	p.Resize(1280, 800)
+	// Both clicks happen before any reply can arrive.
+	p.Wait(`(b => b && (b.click(), b.click(), true))(document.querySelector('#memory .main'))`)
+	p.Wait(`/Incomplete.*cancelled/.test(document.querySelector('.scanned').textContent)`)
+	press(p, "#memory", "Scan")
 	p.Wait(`document.querySelector('.scanned').textContent.includes('All 12,001 keys')`)
-	press(p, ".tree", "user:")
-	p.Wait(`/user:\s+12,000[^]*\n2:\s+4,000/.test(document.querySelector('.tree').innerText)`)
+	p.Wait(`document.querySelector('.treemap [title^=big]').clientWidth > 600`)
+	p.Wait(`[...document.querySelectorAll('#memory .wide')].every(e => e.scrollWidth <= e.clientWidth)`)
+	p.Wait(`(document.querySelector('.treemap [title^=user]').click(), true)`)
+	p.Wait(`/user:2:\s+4,000/.test(document.querySelector('.by-prefix').innerText)`)
 	p.Click(".biggest a")
 	p.Wait(`document.querySelector('.value h2')?.textContent === 'big'`)
 }

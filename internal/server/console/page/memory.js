@@ -1,15 +1,19 @@
-// Where the memory goes: the parts of the process, a tree of prefixes and the biggest keys. The page scans a limited number of keys, and only on request.
-import { databases, h, put, renew, table } from './dom.js';
+// Where the memory goes: the parts of the process, and on request a scan of all keys, which the servers do.
+import { h, put, renew, table } from './dom.js';
 import { bytes, count, counted, percent } from './format.js';
-import { call, decode, literal, patternOf, pipeline, raw, readable } from './redis.js';
+import { decode, literal, raw, readable } from './redis.js';
+import { lines } from './server.js';
 import { nameOf, state, total } from './state.js';
+import { tiles } from './treemap.js';
 
-// One click measures about keysPerClick keys, in at most stepsPerClick steps. The page keeps at most keysMost.
-const keysPerClick = 10000, stepsPerClick = 100, keysMost = 200000, perStep = 500, listed = 25;
-let scan;
-const pattern = h('input', { type: 'search', placeholder: 'All keys, or a pattern', 'aria-label': 'Beginning or pattern of the keys', autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
-const database = databases(), status = h('div', { class: 'foot scanned', role: 'status' });
-const tree = h('section', { class: 'card tree', hidden: true }), biggest = h('section', { class: 'card biggest', hidden: true });
+// running is the AbortController of the current scan. zoom has the IDs of the prefixes that the user has opened, from the outside in.
+let report, running, zoom = [];
+const plain = { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' };
+const prefix = h('input', { type: 'search', placeholder: 'All keys, or a prefix', 'aria-label': 'Prefix of the keys', ...plain });
+const separators = h('input', { value: ':', size: 3, maxlength: 16, ...plain });
+const button = h('button', { class: 'main' }, 'Scan'), status = h('div', { class: 'foot scanned', role: 'status' });
+const trail = h('h2', { class: 'trail' }), map = h('div', { class: 'treemap' }), tables = h('div', { class: 'two' });
+const result = h('div', { hidden: true }, h('section', { class: 'card' }, trail, map), tables);
 
 const resident = h('section', { class: 'card resident' });
 const parts = { data: 'keys and values', indexes: 'search indexes', retained: 'snapshots and deleted values', free: 'free space in tables', buffers: 'clients and scripts', runtime: 'logs and Go runtime', code: 'program code' };
@@ -32,74 +36,94 @@ export function show() {
 export function open(page) {
   if (page.firstChild) return;
   if (!state.live.rights.read) { put(page, resident, h('p', { class: 'none' }, 'The console shows statistics only: see the setting console.')); return; }
-  put(page, h('div', { class: 'bar' }, h('h1', {}, 'Memory'), h('form', { class: 'search', onsubmit: e => { e.preventDefault(); begin(); } }, pattern, database, h('button', { class: 'main' }, 'Measure'))),
-    resident, status, h('div', { class: 'two' }, tree, biggest));
-  put(status, h('p', { class: 'none' }, `Measure reads the names and sizes of about ${count(keysPerClick)} keys, and shows the memory by prefix and the biggest keys.`));
+  const onsubmit = e => { e.preventDefault(); if (running) running.abort(); else scan(); };
+  put(page, h('div', { class: 'bar' }, h('h1', {}, 'Memory'), h('form', { class: 'search', onsubmit }, prefix, h('label', { class: 'none' }, 'Separators ', separators), button)),
+    resident, status, result);
+  put(status, h('p', { class: 'none' }, 'A scan measures every key that you may read, in all databases. It runs inside the servers, and gives way to other clients.'));
+  new ResizeObserver(() => report && requestAnimationFrame(draw)).observe(map);
 }
 
-function begin() {
-  scan = { database: +database.value, pattern: raw(patternOf(pattern.value)), cursor: '0', keys: new Map(), opened: new Set() };
-  further(scan);
-}
-
-async function further(s) {
-  const wanted = s.keys.size + keysPerClick;
+async function scan() {
+  running = new AbortController();
+  report = { scanned: 0, keys: 0, bytes: 0 };
+  zoom = [];
+  draw();
   try {
-    if (s.pattern === '*') s.all = await call(s.database, 'DBSIZE').catch(() => undefined);
-    for (let step = 0; !s.complete && s.keys.size < wanted && step < stepsPerClick; step++) {
-      put(status, h('p', { class: 'none' }, `Measuring… ${counted(s.keys.size, 'key')}`));
-      const [cursor, found] = await call(s.database, 'SCAN', s.cursor, 'MATCH', s.pattern, 'COUNT', perStep);
-      for (let at = 0; at < found.length; at += perStep) {
-        const keys = found.slice(at, at + perStep), sizes = await pipeline(s.database, keys.map(key => ['MEMORY', 'USAGE', key]));
-        keys.forEach((key, i) => { if (sizes[i] !== null) s.keys.set(key, sizes[i]); });
-      }
-      if (s !== scan) return; // another one has begun
-      s.cursor = cursor;
-      s.complete = cursor === '0';
+    for await (const line of lines('/console/memory', { prefix: prefix.value, separators: separators.value }, running.signal)) {
+      Object.assign(report, line);
+      draw();
     }
-    s.biggest = [...s.keys].sort((a, b) => b[1] - a[1]).slice(0, listed);
-    s.types = await pipeline(s.database, s.biggest.map(([key]) => ['TYPE', key]));
-    if (s === scan) draw();
   } catch (error) {
-    put(status, h('p', { class: 'bad' }, error.message));
+    report.problem = running.signal.aborted ? 'you cancelled it' : error.message;
   }
+  running = null;
+  draw();
 }
 
-// children groups the keys below a prefix by their next part, the largest group first. Keys without a further colon are the group "".
-function children(keys, prefix) {
-  const groups = Map.groupBy(keys, ([key]) => key.slice(prefix.length, key.indexOf(':', prefix.length) + 1 || prefix.length));
-  return [...groups].map(([part, keys]) => ({ part, keys, memory: total(keys.map(([, size]) => size)) })).sort((a, b) => b.memory - a.memory);
-}
-
-const link = (key, suffix, text) => decode(key) === null ? text : h('a', { href: `#/keys/${scan.database}/${encodeURIComponent(exact(decode(key), suffix))}` }, text);
+const rawName = item => item.name_base64 ? atob(item.name_base64) : raw(item.name);
+const keyName = key => readable(rawName(key)) + (key.truncated ? '…' : '');
+const atLeast = usage => usage.at_least ? '≥ ' : '';
 // exact escapes the first character too, because a search without a special character is one for a beginning.
 const exact = (text, suffix) => suffix || literal(text) !== text ? literal(text) + suffix : `\\${text}`;
 
-function branch(keys, prefix, depth, whole) {
-  const all = children(keys, prefix), rest = all.slice(listed);
-  const row = (name, n, memory, more) => {
-    const bar = h('i'), cell = h('div', {}, name);
-    bar.style.width = `${memory / whole * 100}%`;
-    cell.style.paddingLeft = `${depth * 16}px`;
-    return [cell, h('span', { class: 'progress' }, bar), count(n), bytes(memory), more];
-  };
-  return [...all.slice(0, listed).flatMap(({ part, keys, memory }) => {
-    const path = prefix + part, opened = scan.opened.has(path), leaf = keys.every(([key]) => !key.includes(':', path.length));
-    if (!part) return [row(h('span', { class: 'none leaf' }, 'no further prefix'), keys.length, memory)];
-    const toggle = () => { scan.opened[opened ? 'delete' : 'add'](path); draw(); };
-    const name = leaf ? h('code', { class: 'leaf' }, readable(part)) : h('button', { class: 'link', 'aria-expanded': String(opened), onclick: toggle }, readable(part));
-    return [row(name, keys.length, memory, link(path, '*', 'keys')), ...opened ? branch(keys, path, depth + 1, whole) : []];
-  }), ...rest.length ? [row(h('span', { class: 'none leaf' }, `${count(rest.length)} more prefixes`), total(rest.map(g => g.keys.length)), total(rest.map(g => g.memory)))] : []];
+// address returns the address of a key or prefix on the Keys page, or false if its name cannot be typed there.
+function address(item, isPrefix) {
+  const text = decode(rawName(item));
+  return text !== null && `#/keys/${item.database}/${encodeURIComponent(exact(text, isPrefix ? '*' : ''))}`;
+}
+
+const itemOf = (label, usage, more) => ({ label, usage, bytes: usage.bytes, size: atLeast(usage) + bytes(usage.bytes), ...more,
+  title: `${label}\n${atLeast(usage)}${bytes(usage.bytes)} (${percent(usage.bytes / report.bytes)}) in ${counted(usage.keys, 'key')}` });
+const zoomTo = path => () => { zoom = path; draw(); };
+
+// branch returns the item of a database or prefix. Its children are the longer prefixes, the biggest keys outside of them, and the rest.
+function branch(node, above, color) {
+  const id = `${node.database}/${rawName(node)}`, path = [...above, id], isDatabase = above.length === 0;
+  const prefixes = (node.prefixes ?? []).filter(p => p.bytes >= node.bytes / 1000 || (isDatabase && !p.at_least));
+  const has = (p, key) => key.database === p.database && rawName(key).startsWith(rawName(p));
+  const keys = report.biggest.filter(key => key.bytes >= node.bytes / 100 && has(node, key) && !prefixes.some(p => has(p, key)));
+  const colorOf = i => isDatabase ? `c${(node.database + i) % 5 + 1}` : color;
+  const children = [...prefixes.map((p, i) => branch(p, path, colorOf(i))), ...keys.map((key, i) => {
+    const href = address(key, key.truncated);
+    return itemOf(keyName(key), { keys: 1, bytes: key.bytes }, { color: colorOf(prefixes.length + i), open: href && (() => { location.hash = href; }) });
+  })].sort((a, b) => b.bytes - a.bytes);
+  const rest = { keys: node.keys - total(children.map(c => c.usage.keys)), bytes: node.bytes - total(children.map(c => c.bytes)) };
+  if (children.length > 0 && rest.keys > 0 && rest.bytes > 0) children.push(itemOf('other keys', rest, { color }));
+  return itemOf(isDatabase ? `database ${node.database}` : readable(rawName(node)), node, { id, color, children, href: address(node, true), open: zoomTo(path) });
+}
+
+function progress(share) {
+  const bar = h('i');
+  bar.style.width = `${share * 100}%`;
+  return h('span', { class: 'progress' }, bar);
+}
+
+function drawStatus() {
+  const found = `${counted(report.keys, 'key')}: ${bytes(report.bytes)}.`, scanned = `${Math.floor(report.scanned * 100)} %`;
+  button.textContent = running ? 'Cancel' : 'Scan';
+  if (report.complete) renew(status, h('p', {}, `All ${found}`, h('span', { class: 'none' }, ' Each key that you may read counts once, however many replicas it has.')));
+  else if (running) renew(status, h('p', {}, `Scanning… ${scanned}, ${found}`), progress(report.scanned));
+  else renew(status, h('p', { class: 'odd' }, `Incomplete: the scan covered ${scanned} (${report.problem}). It found ${found}`));
 }
 
 function draw() {
-  const keys = [...scan.keys], whole = total([...scan.keys.values()]), share = scan.all > keys.length ? ` of ${count(scan.all)} (${percent(keys.length / scan.all)})` : '';
-  const extent = scan.complete ? `All ${counted(keys.length, 'key')}: ${bytes(whole)}.`
-    : `A sample of ${counted(keys.length, 'key')}${share}: ${bytes(whole)}. The figures count only these, and a bigger key may be among the others.`;
-  put(status, h('p', {}, h('span', { class: !scan.complete && 'odd' }, extent), h('span', { class: 'none' }, ' Sizes are those of one replica, and estimates for collections.')),
-    !scan.complete && keys.length < keysMost && h('button', { onclick: () => further(scan) }, 'Measure more'));
-  tree.hidden = biggest.hidden = false;
-  put(tree, h('h2', {}, 'By prefix'), table(['prefix', '', '#keys', '#memory', '#'], branch(keys, '', 0, whole), { widths: [40, 20, 13, 18, 9], empty: 'No key matches.' }));
-  put(biggest, h('h2', {}, 'Biggest keys', !scan.complete && h('small', {}, ' in the sample')),
-    table(['key', 'type', '#memory'], scan.biggest.map(([key, size], i) => [h('code', {}, link(key, '', readable(key))), scan.types[i], bytes(size)]), { widths: [56, 20, 24], empty: 'No key matches.' }));
+  drawStatus();
+  result.hidden = report.keys === 0;
+  if (result.hidden) return;
+  const databases = report.databases.map(db => branch(db, [], 'c6'));
+  const opened = databases.length === 1 ? databases : [{ label: 'All databases', children: databases, open: zoomTo([]) }];
+  for (const id of zoom) opened.push(...opened.at(-1).children.filter(child => child.id === id));
+  const here = opened.pop(), items = here.children.length > 0 ? here.children : [here];
+  renew(trail, opened.map(item => [h('button', { class: 'link', onclick: item.open }, item.label), ' › ']), here.label,
+    h('small', {}, here.href ? h('a', { href: here.href }, 'Browse these keys') : 'Click a tile to open it'));
+  renew(map, tiles(items, [0, 0, map.clientWidth, map.clientHeight]));
+
+  const usages = (column, rows) => h('section', { class: `card by-${column}` }, h('h2', {}, `By ${column}`), table([column, '', '#keys', '#memory'],
+    rows.map(([name, u]) => [name, progress(u.bytes / report.bytes), atLeast(u) + count(u.keys), atLeast(u) + bytes(u.bytes)]), { widths: [38, 18, 22, 22] }));
+  const biggest = report.biggest.map(key => [h('code', { title: keyName(key) }, h('a', { href: address(key, key.truncated) }, keyName(key))), key.database, key.type, bytes(key.bytes)]);
+  renew(tables, h('div', {},
+    usages(here.id ? 'prefix' : 'database', items.map(item => [item.open ? h('button', { class: 'link', onclick: item.open }, item.label) : item.label, item.usage])),
+    usages('type', report.types.map(t => [t.type, t])),
+    usages('expiry', [['with an expiry', report.with_expiry], ['without an expiry', report.without_expiry]])),
+  h('section', { class: 'card biggest' }, h('h2', {}, 'Biggest keys'), table(['key', '#database', 'type', '#memory'], biggest, { widths: [46, 16, 19, 19] })));
 }

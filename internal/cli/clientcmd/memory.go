@@ -1,0 +1,168 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/memscan"
+)
+
+func (a *app) memoryCommand() *cobra.Command {
+	var prefix, separators string
+	var top int
+	cmd := &cobra.Command{
+		Use:   "memory",
+		Short: "Show what fills the memory",
+		Long: `Show the biggest keys, the memory by prefix, type and expiry, and what else each node uses
+memory for. The servers scan all keys that you may read, in all databases, and give way to other
+clients. After Ctrl-C or a failure, the result so far is printed and marked as incomplete.
+With a subcommand such as USAGE, memory is the Redis command.`,
+		Example: `  vega-client memory
+  vega-client memory --prefix cache: --top 30
+  vega-client memory --separators ':/_'
+  vega-client --json memory | jq '.biggest[0]'`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if top < 1 || top > keystats.MaxBiggest {
+				return usagef("--top must be between 1 and %d", keystats.MaxBiggest)
+			}
+			return a.scanMemory(cmd.Context(), keystats.Request{Prefix: []byte(prefix), Separators: separators}, top)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
+	f.StringVar(&separators, "separators", ":", "each of these `CHARACTERS` ends a prefix")
+	f.IntVar(&top, "top", 10, "show `N` keys, and up to N prefixes below each prefix")
+	return cmd
+}
+
+func (a *app) scanMemory(ctx context.Context, request keystats.Request, top int) error {
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	scan := memscan.New(db, request)
+	line := a.statusLine()
+	for began := a.Now(); scan.Next(ctx); {
+		keys, share := scan.Progress()
+		line.show(progressText("keys", keys, share, true, a.since(began)))
+	}
+	line.wipe()
+	report := scan.Report(top)
+	if report.Scanned == 0 {
+		return scan.Err()
+	}
+	report.Nodes, err = memscan.Nodes(ctx, db)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, client.ErrPermission) {
+		a.warnf("the memory of the nodes is unknown: %s", plainMessage(err))
+	}
+	if err := a.printEither(memoryText(a.layout(), report, a.Now()), report); err != nil {
+		return err
+	}
+	return scan.Err()
+}
+
+func memoryText(l layout, r *memscan.Report, now time.Time) string {
+	headline := l.style.bold(byteSize(r.Bytes)+" in "+countOf(r.Keys, "key")) + "\n"
+	if !r.Complete {
+		headline += l.style.yellow(fmt.Sprintf("Incomplete: only %d %% of the key space was scanned.", int(r.Scanned*100)))
+		headline += "\n"
+	}
+	sections := []string{headline}
+	if r.Keys > 0 {
+		sections = append(sections, usageTable(l, r), biggestTable(l, r, now))
+	}
+	if len(r.Nodes) > 0 {
+		sections = append(sections, residentTable(l, r.Nodes))
+	}
+	return strings.Join(sections, "\n")
+}
+
+// usageTable draws the memory by prefix, by type and by expiry.
+func usageTable(l layout, r *memscan.Report) string {
+	var rows [][]cell
+	add := func(name, sign string, u keystats.Usage) {
+		share := float64(u.Bytes) / float64(r.Bytes)
+		row := plainCells(name, sign+status.Thousands(u.Keys), sign+byteSize(u.Bytes), fmt.Sprintf("%.0f %%", share*100))
+		rows = append(rows, append(row, cell{strings.TrimRight(bar(share), "░"), style.cyan}))
+	}
+	var addBelow func(parent memscan.Prefix, indent string)
+	addBelow = func(parent memscan.Prefix, indent string) {
+		rest := parent.Usage
+		for _, p := range parent.Prefixes {
+			if p.Bytes < parent.Bytes/1000 {
+				break
+			}
+			sign := ""
+			if p.AtLeast {
+				sign = "≥ "
+			}
+			add(indent+resp.OneLine(p.Raw()), sign, p.Usage)
+			if p.Bytes >= r.Bytes/20 && p.Keys > 1 { // the details of small prefixes would fill the screen
+				addBelow(p, indent+"  ")
+			}
+			rest.Add(keystats.Usage{Keys: -p.Keys, Bytes: -p.Bytes})
+		}
+		if rest.Keys > 0 && rest != parent.Usage {
+			add(indent+"(other keys)", "", rest)
+		}
+	}
+	for _, db := range r.Databases {
+		add(fmt.Sprint("database ", db.Database), "", db.Usage)
+		addBelow(db, "  ")
+	}
+	columns := []column{flexible("", 16), {head: "keys"}, {head: "memory"}, {head: "share"}, leftAligned("")}
+	blank := make([]cell, len(columns))
+	rows = append(rows, blank)
+	for _, t := range r.Types {
+		add(t.Type, "", t.Usage)
+	}
+	rows = append(rows, blank)
+	add("with an expiry", "", r.WithExpiry)
+	add("without an expiry", "", r.WithoutExpiry)
+	return l.table(columns, rows)
+}
+
+func biggestTable(l layout, r *memscan.Report, now time.Time) string {
+	var rows [][]cell
+	for _, k := range r.Biggest {
+		name := resp.OneLine(k.Raw())
+		if k.Truncated {
+			name = shorten(name, 60)
+		}
+		expires := "never"
+		if k.ExpireAt != 0 {
+			expires = "in " + span(max(time.UnixMilli(k.ExpireAt).Sub(now), 0).Round(time.Second))
+		}
+		rows = append(rows, plainCells(name, strconv.Itoa(k.Database), k.Type, byteSize(k.Bytes), expires))
+	}
+	return l.table([]column{
+		flexible("biggest keys", 16), {head: "database"}, leftAligned("type"), {head: "memory"}, leftAligned("expires"),
+	}, rows)
+}
+
+func residentTable(l layout, nodes []memscan.Node) string {
+	var rows [][]cell
+	for _, n := range nodes {
+		limit := "none"
+		if n.LimitBytes > 0 {
+			limit = byteSize(n.LimitBytes)
+		}
+		m := n.Resident
+		rows = append(rows, plainCells(n.Name, limit, byteSize(m.Data), byteSize(m.Indexes),
+			byteSize(m.Retained+m.Free), byteSize(m.Buffers), byteSize(m.Runtime+m.Code)))
+	}
+	return l.table([]column{
+		flexible("node", 8), {head: "limit"}, {head: "data"}, {head: "indexes"}, {head: "retained"},
+		{head: "clients"}, {head: "runtime"},
+	}, rows) + l.style.dim("  data: all replicas on the node; retained: snapshots, deleted values, free space") + "\n"
+}

@@ -1,0 +1,21 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+)
+
+func TestMemory_ScansUnlessItIsTheRedisCommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := serve(t)
+		w.run(t, "memory").want(t, exitOK, "~ in 0 keys\n", "")
+		w.run(t, "mset", "a/b/1", "v", "a/b/2", "v", "\x1b:", "v").want(t, exitOK, "OK\n", "")
+		w.run(t, "memory").want(t, exitOK, `~"\x1b:"`, "")
+		w.run(t, "memory", "--json", "--prefix", "a/", "--separators", "/").
+			want(t, exitOK, `~"prefixes":[{"database":0,"name":"a/b/","keys":2,`, "")
+		w.run(t, "memory", "usage", "absent").want(t, exitOK, "\n", "")
+	})
+}

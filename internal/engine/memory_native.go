@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// A native MEMORY adds up the memory of the next keys of one partition. The node keeps nothing between these pages,
+// so a scan ends when its client stops asking.
+const (
+	memoryStepKeys = 32 // visited before the scan unlocks their stripe and yields
+	memoryPageKeys = 128 << 10
+	memoryPageTime = 100 * time.Millisecond
+	// memoryTurnWait is how long a page waits for the pages of other scans.
+	memoryTurnWait = time.Second
+)
+
+var tallies = sync.Pool{New: func() any { return keystats.NewTally() }}
+
+// scanMemory returns the task of a native MEMORY.
+func (e *Engine) scanMemory(r *request.Request) (task, error) {
+	body := r.Query.Memory
+	delegated, err := e.Users.Delegated(r.Rights().Name, body.Rules)
+	if err != nil {
+		return nil, wire.Errorf(wire.InvalidArgument, "invalid rules: %v", err)
+	}
+	user := r.Rights().Narrow(delegated)
+	return func(later *request.Reply) error {
+		later.Waited = true // it is slow on purpose
+		p := e.Partitions[e.Slots.Load().OfSlot(body.Slot)]
+		if _, err := e.AwaitReadBarrier(p); err != nil {
+			return err
+		}
+		select {
+		case e.memoryTurn <- struct{}{}:
+			defer func() { <-e.memoryTurn }()
+			return e.memoryPage(p, body, user, later)
+		case <-time.After(memoryTurnWait):
+			return wire.NewError(wire.Busy, "too many memory scans are running on this node; try again later")
+		}
+	}, nil
+}
+
+// memoryPage writes the reply. It fails if a split or a move has taken keys out of the table meanwhile.
+func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user *auth.User, out *request.Reply) error {
+	grant, err := e.Leadership.BeginRead(p, wire.Local, 0, nil)
+	if err != nil {
+		return err
+	}
+	slots := e.Slots.Load()
+	first, last := slots.Range(p.Number)
+	if first != body.Slot {
+		return wire.Errorf(wire.Unavailable, "this node knows no partition that starts at slot %d", body.Slot)
+	}
+	// Each table has its own hash function, and so its own order of keys.
+	nodeID, _ := e.Node.Identity()
+	page := keystats.Page{LastSlot: last, Table: uint32(p.Table.Hash(fmt.Append(nil, nodeID, last)))}
+	if page.Table == body.Table {
+		page.Cursor = body.Cursor
+	}
+
+	tally := tallies.Get().(*keystats.Tally)
+	defer tallies.Put(tally)
+	tally.Reset()
+	count := e.OnlyLive(p, e.Node.Now(), func(entry *store.Entry) {
+		if user.Unrestricted() || user.MayOnKey(auth.MemoryUsage, entry.Key, 0) {
+			db, name := database.Split(entry.Key)
+			tally.AddKey(body, keystats.Key{
+				Database: db, Name: name, NameBytes: len(name),
+				Kind: entry.Kind, ExpireAt: entry.ExpireAt, Bytes: entry.Memory(),
+			})
+		}
+	})
+	began := time.Now()
+	duty := snapshot.NewDutyCycle(time.Now)
+	for left := int(min(cmp.Or(body.Limit, memoryPageKeys), memoryPageKeys)); left > 0; left -= memoryStepKeys {
+		if cmp.Or(e.Ctx.Err(), duty.Rest(e.Ctx)) != nil {
+			return dataset.ErrShuttingDown
+		}
+		page.Cursor = p.Table.Scan(page.Cursor, memoryStepKeys, count)
+		if page.Cursor == 0 || time.Since(began) > memoryPageTime {
+			break
+		}
+	}
+	if !ring.Keeps(slots, e.Slots.Load(), p.Number) {
+		return dataset.ErrReadBarrierExpired
+	}
+	out.W.Buf = tally.Append(page.Append(out.W.Buf))
+	out.Position = p.Latest()
+	return e.Leadership.EndRead(p, grant)
+}

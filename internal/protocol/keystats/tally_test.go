@@ -1,0 +1,77 @@
+package keystats
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func add(t *Tally, name string, bytes int64) {
+	t.AddKey(&Request{Separators: ":"}, Key{Name: []byte(name), NameBytes: len(name), Bytes: bytes})
+}
+
+func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
+	total, page := NewTally(), NewTally()
+	for i := range 100_000 {
+		add(page, fmt.Sprintf("user:%d:name", i), 100)
+		if i%50 == 0 {
+			add(page, fmt.Sprint("user:heavy:", i), 100)
+		}
+		if i%20_000 == 19_999 {
+			if err := total.Merge(page.Append(nil)); err != nil {
+				t.Fatal(err)
+			}
+			page.Reset()
+		}
+	}
+	found := map[string]Prefix{}
+	for depth := range MaxDepth {
+		total.EachPrefix(depth, func(p Prefix) { found[string(p.Name)] = p })
+	}
+	if p := found["user:"]; p.Keys != 102_000 || p.AtLeast || p.Usage != total.Total() {
+		t.Errorf("user: has %+v, want exactly all 102,000 keys", p)
+	}
+	if p := found["user:heavy:"]; p.Keys < 1900 || p.Keys > 2000 || !p.AtLeast {
+		t.Errorf("user:heavy: has %+v, want a close lower bound of 2,000 keys", p)
+	}
+}
+
+func TestTally_StaysSmallWithLongNames(t *testing.T) {
+	tally := NewTally()
+	for i := range int64(10_000) {
+		add(tally, fmt.Sprintf("%076d::::%s", i, strings.Repeat("x", 2000)), 1<<30+i)
+	}
+	if size := len(tally.Append(nil)); size > 900<<10 {
+		t.Errorf("the encoding has %d bytes, want at most 900 KiB", size)
+	}
+	if k := tally.Biggest[MaxBiggest-1]; k.Bytes != 1<<30+9900 || len(k.Name) != maxNameBytes {
+		t.Errorf("the last of the biggest keys is %+v, want number 9900 with a shortened name", k)
+	}
+}
+
+func BenchmarkTally_AddKey(b *testing.B) {
+	b.ReportAllocs()
+	tally := NewTally()
+	r := &Request{Separators: ":"}
+	name := []byte("user:....:name")
+	for i := 0; b.Loop(); i++ {
+		name[5+i%4] = byte(i >> (i % 4 * 4))
+		tally.AddKey(r, Key{Name: name, Bytes: 100})
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	tally := NewTally()
+	add(tally, "a:b:c", 7)
+	f.Add(tally.Append(Page{}.Append(nil)))
+	f.Add(new(Request).Encode())
+	f.Fuzz(func(t *testing.T, body []byte) {
+		_ = new(Request).Decode(body)
+		tally.Reset()
+		if _, rest, err := DecodePage(body); err == nil && tally.Merge(rest) == nil {
+			if err := tally.Merge(tally.Append(nil)); err != nil {
+				t.Errorf("a decoded tally encodes as an invalid one: %v", err)
+			}
+		}
+	})
+}

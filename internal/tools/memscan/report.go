@@ -1,0 +1,137 @@
+package memscan
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// Report is the result of a scan. Sizes are those of one replica, and lists start with the largest item.
+type Report struct {
+	Complete bool    `json:"complete"`
+	Scanned  float64 `json:"scanned"`           // the share of the key space, from 0 to 1
+	Problem  string  `json:"problem,omitempty"` // Scan.Err
+	keystats.Usage
+	WithExpiry    keystats.Usage `json:"with_expiry"`
+	WithoutExpiry keystats.Usage `json:"without_expiry"`
+	Types         []Type         `json:"types"`
+	Databases     []Prefix       `json:"databases"` // their names are the prefix of the request
+	Biggest       []Key          `json:"biggest"`
+	Nodes         []Node         `json:"nodes,omitempty"` // for the caller to fill in
+}
+
+// Name is a key or a prefix in a database. Binary replaces Text if the name is not UTF-8.
+type Name struct {
+	Database int    `json:"database"`
+	Text     string `json:"name"`
+	Binary   []byte `json:"name_base64,omitempty"`
+}
+
+func nameOf(db int, name []byte) Name {
+	if utf8.Valid(name) {
+		return Name{Database: db, Text: string(name)}
+	}
+	return Name{Database: db, Binary: name}
+}
+
+// Raw returns the bytes of the name.
+func (n Name) Raw() string { return n.Text + string(n.Binary) }
+
+// Type is the usage of one data type.
+type Type struct {
+	Type string `json:"type"`
+	keystats.Usage
+}
+
+// Prefix is the usage of the keys that start with a name.
+type Prefix struct {
+	Name
+	keystats.Usage
+	AtLeast  bool     `json:"at_least,omitempty"` // there were too many prefixes to count each one exactly
+	Prefixes []Prefix `json:"prefixes,omitempty"` // with one more separator
+}
+
+// Key is one of the biggest keys.
+type Key struct {
+	Name
+	Truncated bool   `json:"truncated,omitempty"` // Name is only the start of the key
+	Type      string `json:"type"`
+	Bytes     int64  `json:"bytes"`
+	ExpireAt  int64  `json:"expire_at_ms,omitempty"`
+}
+
+// Report returns the result so far, with at most top keys, and top prefixes below each prefix.
+func (s *Scan) Report(top int) *Report {
+	all := *s.finished
+	all.Biggest = slices.Clone(all.Biggest)
+	merge(&all, s.current)
+	r := &Report{
+		Complete: s.finishedSlots == keystats.Slots, Usage: all.Total(), WithExpiry: all.Expiring,
+		Types: []Type{}, Databases: s.prefixTree(&all, top), Biggest: []Key{},
+	}
+	_, r.Scanned = s.Progress()
+	if s.err != nil {
+		r.Problem = s.err.Error()
+	}
+	r.WithoutExpiry = keystats.Usage{Keys: r.Keys - all.Expiring.Keys, Bytes: r.Bytes - all.Expiring.Bytes}
+	for kind, usage := range all.Kinds {
+		if usage.Keys > 0 {
+			r.Types = append(r.Types, Type{Type: types.Table().TypeName(uint8(kind)), Usage: usage})
+		}
+	}
+	slices.SortStableFunc(r.Types, func(a, b Type) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	for _, k := range all.Biggest[:min(top, len(all.Biggest))] {
+		r.Biggest = append(r.Biggest, Key{
+			Name: nameOf(k.Database, k.Name), Truncated: k.NameBytes > len(k.Name),
+			Type: types.Table().TypeName(k.Kind), Bytes: k.Bytes, ExpireAt: k.ExpireAt,
+		})
+	}
+	return r
+}
+
+// prefixTree returns the databases with their prefixes. It builds the tree from the leaves up.
+func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
+	type parent struct {
+		database int
+		name     string
+	}
+	children := map[parent][]Prefix{}
+	build := func(p keystats.Prefix) Prefix {
+		below := children[parent{p.Database, string(p.Name)}]
+		// If the figures are lower bounds, those of the children may be the better ones.
+		var sum keystats.Usage
+		for _, child := range below {
+			sum.Add(child.Usage)
+		}
+		return Prefix{
+			Name:    nameOf(p.Database, slices.Concat(s.request.Prefix, p.Name)),
+			Usage:   keystats.Usage{Keys: max(p.Keys, sum.Keys), Bytes: max(p.Bytes, sum.Bytes)},
+			AtLeast: p.AtLeast, Prefixes: largest(below, top),
+		}
+	}
+	for depth := keystats.MaxDepth - 1; depth >= 0; depth-- {
+		t.EachPrefix(depth, func(p keystats.Prefix) {
+			name := string(p.Name[:max(len(p.Name)-1, 0)])
+			above := parent{p.Database, name[:strings.LastIndexAny(name, s.request.Separators)+1]}
+			children[above] = append(children[above], build(p))
+		})
+	}
+	databases := []Prefix{}
+	for db, usage := range t.Databases {
+		if usage.Keys > 0 {
+			databases = append(databases, build(keystats.Prefix{Database: db, Usage: usage}))
+		}
+	}
+	return largest(databases, len(databases))
+}
+
+func largest(all []Prefix, n int) []Prefix {
+	slices.SortFunc(all, func(a, b Prefix) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Text, b.Text))
+	})
+	return all[:min(n, len(all))]
+}

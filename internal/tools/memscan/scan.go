@@ -1,0 +1,160 @@
+package memscan
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const (
+	// maxFailures is the number of failed partitions in a row that end a scan. Each of them costs a timeout.
+	maxFailures = 3
+	// maxRestarts is how often a scan may start the same partition again.
+	maxRestarts = 16
+)
+
+var (
+	errOldServer = errors.New("a node or router is older than VegaDB 0.3.0, and cannot scan its memory: " +
+		"upgrade it, or use redis-cli --memkeys")
+	errRestarts = errors.New("the partition's leader keeps changing: see vega-client cluster status")
+)
+
+// Scan is a scan in progress. It is not safe for concurrent use.
+type Scan struct {
+	db      *client.Client
+	request keystats.Request // for the next page
+
+	finished      *keystats.Tally // of the complete partitions
+	finishedSlots int
+	current       *keystats.Tally
+	currentSlots  float64 // the slots of the current partition, times the share that has been scanned
+
+	restarts, failures int
+	err                error
+}
+
+// New returns a scan that has not started. The position in the request must be zero.
+func New(db *client.Client, request keystats.Request) *Scan {
+	return &Scan{db: db, request: request, finished: keystats.NewTally(), current: keystats.NewTally()}
+}
+
+// Next fetches one page, and reports whether there are more. It skips a partition that is unavailable.
+func (s *Scan) Next(ctx context.Context) (more bool) {
+	topology, err := s.db.Topology(ctx)
+	if err != nil {
+		s.err = err
+		return false
+	}
+	slot := int(s.request.Slot)
+	number := slices.IndexFunc(topology.Partitions, func(p client.TopologyPartition) bool {
+		return p.FirstSlot <= slot && slot <= p.LastSlot
+	})
+	switch err := s.fetch(ctx, number); {
+	case err == nil:
+		s.failures = 0
+	case ctx.Err() != nil:
+		s.err = ctx.Err()
+		return false
+	case number >= 0 && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout)):
+		s.err = fmt.Errorf("partition %d: %w", number, err)
+		s.failures++
+		s.startPartition(uint16(topology.Partitions[number].LastSlot + 1))
+	default:
+		s.err = err
+		return false
+	}
+	return s.request.Slot < keystats.Slots && s.failures < maxFailures
+}
+
+func (s *Scan) fetch(ctx context.Context, partition int) error {
+	var reply wire.Response
+	frame := wire.Request{Op: wire.OpMemory, Body: s.request.Encode()}
+	switch err := rawclient.Of(s.db).Forward(ctx, partition, &frame, &reply); {
+	case err != nil:
+		return err
+	case reply.Status == wire.Unsupported:
+		return errOldServer
+	case reply.Status != wire.OK:
+		return &client.Error{Op: frame.Op.Name(), Status: client.Status(reply.Status), Message: string(reply.Body)}
+	}
+	page, tally, err := keystats.DecodePage(reply.Body)
+	if err != nil {
+		return err
+	}
+	if s.request.Cursor != 0 && page.Table != s.request.Table {
+		s.restarts++
+		if s.restarts > maxRestarts {
+			return errRestarts
+		}
+		s.current.Reset()
+	}
+	if err := s.current.Merge(tally); err != nil {
+		return err
+	}
+	slots := int(page.LastSlot) - int(s.request.Slot) + 1
+	s.request.Table = page.Table
+	s.request.Cursor = page.Cursor
+	s.currentSlots = float64(slots) * float64(page.Cursor) / keystats.CursorEnd
+	if page.Cursor == 0 {
+		merge(s.finished, s.current)
+		s.finishedSlots += slots
+		s.startPartition(page.LastSlot + 1)
+	}
+	return nil
+}
+
+func (s *Scan) startPartition(firstSlot uint16) {
+	s.request.Slot = firstSlot
+	s.request.Cursor = 0
+	s.current.Reset()
+	s.currentSlots = 0
+	s.restarts = 0
+}
+
+func merge(into, from *keystats.Tally) {
+	_ = into.Merge(from.Append(nil)) // the encoding is valid
+}
+
+// Progress returns the number of keys so far, and the scanned share of the key space, from 0 to 1.
+func (s *Scan) Progress() (keys int64, share float64) {
+	keys = s.finished.Total().Keys + s.current.Total().Keys
+	return keys, (float64(s.finishedSlots) + s.currentSlots) / keystats.Slots
+}
+
+// Err returns the last reason why keys are missing from the report, or nil.
+func (s *Scan) Err() error { return s.err }
+
+// Node is the memory of one node's process, with all its replicas.
+type Node struct {
+	Name       string         `json:"name"`
+	LimitBytes int64          `json:"limit_bytes"` // 0: none
+	Resident   stats.Resident `json:"resident_bytes"`
+}
+
+// Nodes returns the nodes that answer. The user needs the right to INFO.
+func Nodes(ctx context.Context, db *client.Client) (nodes []Node, err error) {
+	replies, err := rawclient.Of(db).ForwardToAll(ctx, &wire.Request{Op: wire.OpStats, OpFlags: wire.StatsOfNodes})
+	for decoder := json.NewDecoder(bytes.NewReader(slices.Concat(replies...))); decoder.More(); {
+		var facts stats.Facts
+		if err := decoder.Decode(&facts); err != nil {
+			return nil, err
+		}
+		node := Node{Name: facts.Node.Name, LimitBytes: facts.Memory.LimitBytes, Resident: facts.Server.Resident}
+		if facts.Cluster != nil {
+			node.Name = facts.Cluster.NameOf(facts.Node.NodeID)
+		}
+		nodes = append(nodes, node)
+	}
+	slices.SortFunc(nodes, func(a, b Node) int { return strings.Compare(a.Name, b.Name) })
+	return nodes, err
+}
