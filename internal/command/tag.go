@@ -15,6 +15,8 @@ const (
 	TagMove
 	TagMigrate
 	TagXRead
+	TagTouch
+	TagIdleTime
 
 	// Commands about a whole database or slot
 	TagKeys

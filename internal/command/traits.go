@@ -46,6 +46,7 @@ const (
 	UsesDefinitions                    // it reads or changes the definitions of search indexes
 	TextReply                          // its reply has lines for people
 	JSONReply                          // the strings in its reply are JSON
+	NoTouch                            // it does not reset the idle times of its keys
 )
 
 // Has reports whether a command has any of the traits.

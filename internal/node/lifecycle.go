@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -55,6 +56,15 @@ func (n *Node) Load(ctx context.Context) error {
 		n.spawn(n.files.WriteSideloaded)
 	}
 	return nil
+}
+
+// eachRound does the periodic work that shares the sweeper's goroutine.
+func (n *Node) eachRound(now time.Time) {
+	n.backups.Expire(now) // closes the backups that no client reads
+	n.set.Idle.Tick(n.clock)
+	if on := n.set.Idle.ReadsAtLeader(); n.own.ReadsAtLeader.Swap(on) != on {
+		n.loop.Do(n.gossip.Broadcast)
+	}
 }
 
 // HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.

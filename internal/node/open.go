@@ -161,7 +161,7 @@ func (n *Node) makeParts(boot uint64) {
 	n.makeStorageParts()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{
 		Clock: &n.now, Ticks: n.clock, Budget: o.SweepBudget, Logger: n.logger,
-		EachRound: n.backups.Expire, // closes the backups that no client reads
+		EachRound: n.eachRound,
 	})
 	n.status = status.Collector{
 		Identity: stats.Node{

@@ -88,6 +88,7 @@ func traitsOf(s *command.Spec) map[string]bool {
 		"definitions":      s.Has(command.UsesDefinitions),
 		"json-reply":       s.Has(command.JSONReply),
 		"text-reply":       s.Has(command.TextReply),
+		"no-touch":         s.Has(command.NoTouch),
 		"needs-node":       s.Has(command.NeedsNode),
 	}
 }

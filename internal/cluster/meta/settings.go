@@ -77,6 +77,9 @@ func (s *State) Setting(key string) string {
 	return ""
 }
 
+// SettingIdleTime is "on" if the leaders must see all reads, so that they can answer OBJECT IDLETIME.
+const SettingIdleTime = "idle-time"
+
 // number returns the value of a numeric setting, or 0 if it is not set.
 func (s *State) number(key string) int {
 	n, _ := strconv.Atoi(s.Setting(key))

@@ -189,7 +189,7 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "no-touch", Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Access:  command.AccessRead,
-			Summary: "Has no effect.",
+			Summary: "On a single node, keeps the reads of this connection, except TOUCH, from resetting idle times.",
 		},
 		{
 			Name: "capa", Flags: command.FlagAllowBusy, Since: "8.0.0", Complexity: "O(1)",

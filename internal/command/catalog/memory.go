@@ -16,8 +16,8 @@ func memoryCommands() []*command.Spec {
 				Name: "usage", Flags: command.FlagReadOnly, KeyFlags: "RO",
 				FirstKey: 2, LastKey: 2,
 				Complexity: "O(N), N being the number of samples", Syntax: "key [SAMPLES count]", Do: doMemoryUsage,
-				Uncounted: true,
-				Summary:   "Estimates the memory of a key, from some of its elements; 0 samples: from all.",
+				Uncounted: true, Traits: command.NoTouch,
+				Summary: "Estimates the memory of a key, from some of its elements; 0 samples: from all.",
 			},
 			{
 				Name: "stats", Complexity: "O(1)",

@@ -196,7 +196,7 @@ func (b *batch) attemptAndCommit() error {
 	b.jobs = b.taken[:n]
 	b.outcomes = nil
 
-	err := b.committer.commit(again)
+	err := b.commitAndTouch(again)
 	switch {
 	case errors.Is(err, errConflict):
 		if n == 1 && tookLong { // the next attempt would delay the other jobs just as much

@@ -33,6 +33,7 @@
 //	source_cluster.go  copies from any node
 //	commit_cluster.go  two-phase commit, and reads in two steps; delay.go if a partition does not answer
 //	replay.go          on a standby, the job that applies the writes of another cluster
+//	idle.go            OBJECT IDLETIME, and when a job resets idle times
 //	migrate.go         the steps of MIGRATE
 //
 //	in_place.go        a shortcut on a single node, with source_in_place.go

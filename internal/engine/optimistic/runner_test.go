@@ -100,6 +100,25 @@ func TestJob_RunsAgainAfterAConflict(t *testing.T) {
 	})
 }
 
+func TestJob_FindsAKeyIdleUnlessAnotherClientUsesIt(t *testing.T) {
+	const takeIfIdle = `if redis.call('OBJECT', 'IDLETIME', KEYS[1]) < 2 then return 0 end
+		redis.call('APPEND', '{k}inbox', redis.call('GETDEL', KEYS[1])); redis.call('PING'); return 1`
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		for rival, want := range map[string]string{"SET {k}inbox x": ":1", "SETNX k unchanged": ":0"} {
+			enginetest.Write(t, f.Dataset, "SET k 1")
+			time.Sleep(3 * time.Second)
+			f.onPing = func() {
+				f.onPing = func() {}
+				enginetest.Write(t, f.Dataset, rival)
+			}
+			f.start(t, f.eval(takeIfIdle, "k"))
+			if got := f.next(); got != want {
+				t.Errorf("with %s during its first attempt, the script returned %q, want %q", rival, got, want)
+			}
+		}
+	})
+}
+
 func TestJob_ReservesItsKeysAfterTwoConflicts(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		enginetest.Write(t, f.Dataset, "SET k 1")

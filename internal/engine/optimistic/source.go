@@ -2,6 +2,7 @@ package optimistic
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -30,6 +31,9 @@ type source interface {
 	// unchanged reports whether a watched key still has the version that its client has seen.
 	unchanged(check request.Check) (bool, error)
 
+	// idleSeconds returns the idle time of a key that the job has used.
+	idleSeconds(key []byte) (int64, error)
+
 	// read executes a command that only reads. The workspace has prepared its command.Call.
 	read(w *resp.Writer, cmd request.Command) error
 	// apply executes the log entry of a write, and passes the result to workspace.results. applied is false if
@@ -53,6 +57,8 @@ type copySource interface {
 	keyScanner
 	// fetch is called at the first use of a key. It puts the value into the copySet, and sets k.version.
 	fetch(k *usedKey, key []byte) error
+	// accessKeys reads or resets the idle times of the originals.
+	accessKeys(accesses []remote.KeyAccess) error
 	// newValueEntry is valueEntry for a key whose copy has the new value e.
 	newValueEntry(key []byte, e *store.Entry) ([]byte, error)
 }

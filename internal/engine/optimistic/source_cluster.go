@@ -95,7 +95,7 @@ func (s *clusterSource) Find(key []byte, e *store.Entry) (*store.Stripe, uint64,
 	if f.err == nil {
 		f.err = s.use(key, false)
 	}
-	if f.err == nil && s.HasPlaceholders() {
+	if f.err == nil && s.HasPlaceholders() && f.cmd.Spec.Tag != command.TagIdleTime {
 		f.err = s.endAttempt(s.FetchValues(key))
 	}
 	return s.copySet.Find(key, e)
@@ -135,7 +135,7 @@ func keysOf(cmd request.Command) [][]byte { return slices.Collect(cmd.Keys) }
 // patterns always runs here, and Find fetches its values.
 func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 	ws := s.ws
-	if !s.HasPlaceholders() || cmd.HasPatterns() {
+	if !s.HasPlaceholders() || cmd.HasPatterns() || cmd.Spec.Tag == command.TagIdleTime {
 		return ws.runRead(w, cmd)
 	}
 	c := &remote.Command{Args: cmd.Args, Proto: w.Proto, InScript: ws.inScript, Now: ws.now, Limits: ws.call.Limits}

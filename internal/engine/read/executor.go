@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -37,6 +38,8 @@ type executor struct {
 	version uint64
 	// counts is false for lookups that are not hits or misses of a client, such as those of WATCH.
 	counts bool
+	// touches is set while lookups reset the idle times of their keys.
+	touches bool
 	// missed has the keys for the event keymiss. They are reported only at the end, because the read may begin
 	// again.
 	missed     [][]byte
@@ -61,6 +64,7 @@ func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pending
 	x.slots = slots
 	x.pending = pending
 	x.counts = true
+	x.touches = false
 	x.stopped = false
 	x.keyCount = len(r.Checks)
 }
@@ -149,7 +153,7 @@ func (x *executor) runSingle(r *request.Request) {
 		x.counts = false
 		x.watch(cmd.Args[2:])
 	} else {
-		x.runCommand(cmd)
+		x.runCommand(r, cmd)
 	}
 	if r.Native {
 		if keys := cmd.KeyList(); keys.Len() == 1 {
@@ -158,13 +162,14 @@ func (x *executor) runSingle(r *request.Request) {
 	}
 }
 
-func (x *executor) runCommand(cmd *request.Command) {
+func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 	spec := cmd.Spec
 	var seed uint64
 	if !spec.ShortRead {
 		seed = rand.Uint64() | 1
 	}
 	x.counts = spec.Tag != command.TagVegaVersion && !spec.Uncounted
+	x.touches = r.Touches(spec)
 	x.call.Read(spec, cmd.Args, x.out.W, x, x.now, seed)
 	if x.shortReply && x.call.Refusal() == command.ErrReplyLimit {
 		x.stopped = true
@@ -187,7 +192,7 @@ func (x *executor) runTransaction(r *request.Request) {
 	failed := make([]uint8, 0, 128) // 1 for each error
 	for i := range r.Commands {
 		start := len(w.Buf)
-		x.runCommand(&r.Commands[i])
+		x.runCommand(r, &r.Commands[i])
 		if x.long != nil {
 			x.long.chargeReply()
 		}
@@ -261,7 +266,7 @@ func (x *executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, 
 func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (found bool) {
 	out := x.out
 	e.ExpireAt = 0
-	found = at.Stripe().Find(at.Hash, key, e)
+	found = at.Stripe().Access(at.Hash, key, e, x.touches)
 	if found || e.ExpireAt != 0 {
 		out.Position = max(out.Position, at.Partition.Found(e.Version))
 	} else {
@@ -269,6 +274,18 @@ func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (f
 	}
 	return x.count(key, e, found && !command.Expired(e.ExpireAt, x.now))
 }
+
+// IdleSeconds implements command.IdleData.
+func (x *executor) IdleSeconds(key []byte) (int64, *resp.Error) {
+	data := x.service
+	if x.long != nil {
+		return data.Set.Idle.Access(data.Partition(key), key, false), data.IdleTimeRefusal()
+	}
+	at := data.Locate(x.slots, key)
+	return data.Set.Idle.SecondsLocked(at.Partition, at.Hash, key), data.IdleTimeRefusal()
+}
+
+func asksIdleTime(c request.Command) bool { return c.Spec.Tag == command.TagIdleTime }
 
 // count records a hit or a miss, and returns found.
 func (x *executor) count(key []byte, e *store.Entry, found bool) bool {

@@ -30,11 +30,12 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 	if x.pending != nil && x.meetsLock(r) {
 		return nil
 	}
+	wantsValue := op.Flags&wire.GetNoValue == 0
+	x.touches = wantsValue
 	if !x.lookUp(at, op.Key, e) {
 		out.Head.Status = wire.NotFound
 		return at.Partition
 	}
-	wantsValue := op.Flags&wire.GetNoValue == 0
 	if wantsValue && e.Kind != command.KindString {
 		out.Err = errWrongType
 		return nil
@@ -73,6 +74,7 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	end := start + int(r.MaxReply(int64(data.Limits.MaxFrame)-wire.MaxReplyHeader))
 	body := wire.BeginBatch(out.W.Buf)
 	refused := x.refusals()
+	x.touches = true
 
 	// The memory of a key is prefetched two steps of the store.Prefetcher before the key is looked up.
 	const distance = 2 * store.StepLookups

@@ -96,10 +96,14 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 
 func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
 	pinned := l.entries[string(key)]
-	if pinned != nil {
-		*e = pinned.Entry
+	if pinned == nil {
+		return false
 	}
-	return pinned != nil
+	*e = pinned.Entry
+	if idle := l.service.Set.Idle; l.touches && idle.Enabled() {
+		idle.Access(l.service.Partition(key), key, true)
+	}
+	return true
 }
 
 // start is the second step: it runs the commands on a new goroutine. The reply goes to w, because the output

@@ -94,6 +94,8 @@ type partitionState struct {
 	// since is the lowest log index at which the attempt has read the partition. It is valid if hasRead is set.
 	since   uint64
 	hasRead bool
+
+	leaderConfirmed bool // the leader has passed a read barrier for IdleTimes
 }
 
 func (s *partitionState) noteRead(index uint64) {

@@ -18,9 +18,9 @@ const (
 )
 
 // Follows reports whether BeginRead with wire.AtFollower is worth a try. With an LRU or LFU policy it is not:
-// the leader chooses the keys to evict, so it must see which ones are read.
+// the leader chooses the keys to evict, so it must see which ones are read. The same holds for idle times.
 func (r *Reader) Follows(p *Partition) bool {
-	if !r.HasReplica(p) || p.Leads() || r.set.Memory.CountsUses() {
+	if !r.HasReplica(p) || p.Leads() || r.set.Memory.CountsUses() || r.set.Idle.ReadsAtLeader() {
 		return false
 	}
 	return p.raft.overdue.Load() == 0 && p.raft.nowMs() >= p.raft.pausedUntil.Load()

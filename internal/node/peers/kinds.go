@@ -65,6 +65,8 @@ const (
 	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold
 	// NotServing is Own.NotServing, from cluster version 3 on. In Own, this bit is a flag that is never sent.
 	NotServing = 1 << 10
+	// ReadsAtLeader is Own.ReadsAtLeader, in the same way.
+	ReadsAtLeader = 1 << 11
 
 	// MemoryFlags are the flags that describe the memory.
 	MemoryFlags = OverMemory | Pressure | MemoryStep | RepliesFull

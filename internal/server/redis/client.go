@@ -19,7 +19,7 @@ func (s *frontEnd) publishInfo() {
 		Name: s.names.Name, LibName: s.names.LibName, LibVersion: s.names.LibVersion,
 		Database: s.Database, Tracking: s.tracker != nil, Redirect: s.tracker.Redirect(),
 		Broadcast:        s.tracker.Broadcasts(),
-		FollowsRedirects: s.followsRedirects,
+		FollowsRedirects: s.followsRedirects, NoTouch: s.noTouch,
 	}
 	if u := s.subscriber.Load(); u != nil {
 		for kind := range info.Subscriptions {

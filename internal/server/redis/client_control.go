@@ -13,14 +13,22 @@ import (
 
 // Commands that change what other connections, or this one, may do.
 
-// handleClientSwitch checks the argument of a command that needs no action: VegaDB disconnects no
-// clients to free memory, and reads change nothing but one bit for each key.
+// handleClientSwitch checks for ON or OFF. CLIENT NO-EVICT needs no more, because VegaDB disconnects no
+// clients to free memory.
 func handleClientSwitch(s *frontEnd, cmd call) {
 	if !resp.EqualFold(cmd.args[2], "on") && !resp.EqualFold(cmd.args[2], "off") {
 		s.out.Error(request.ErrSyntax)
 		return
 	}
 	s.out.OK()
+}
+
+func handleClientNoTouch(s *frontEnd, cmd call) {
+	if on := resp.EqualFold(cmd.args[2], "on"); on || resp.EqualFold(cmd.args[2], "off") {
+		s.noTouch = on
+		s.publishInfo()
+	}
+	handleClientSwitch(s, cmd)
 }
 
 // handleClientCapa records the capabilities of a client for CLIENT LIST, and ignores unknown ones. Valkey

@@ -41,6 +41,7 @@ func handleReset(s *frontEnd, _ call) {
 	s.Database = 0
 	s.reads = readLevel{}
 	s.fromReplicas = false
+	s.noTouch = false
 	s.transaction.reset()
 	stopMonitor(s)
 	s.conn.Login.Reset()

@@ -95,7 +95,7 @@ func basicHandlers() map[string]handler {
 		"client|trackinginfo": func(s *frontEnd, _ call) { s.tracker.WriteInfo(s.out) },
 		"client|getredir":     func(s *frontEnd, _ call) { s.out.Int(s.tracker.Redirect()) },
 		"client|kill":         handleClientKill, "client|reply": handleClientReply,
-		"client|no-evict": handleClientSwitch, "client|no-touch": handleClientSwitch,
+		"client|no-evict": handleClientSwitch, "client|no-touch": handleClientNoTouch,
 		"client|capa": handleClientCapa, "client|import-source": handleImportSource,
 		"monitor": handleMonitor,
 

@@ -18,6 +18,7 @@ type ClientInfo struct {
 	Subscriptions             [3]int // by pubsub.Kind
 	Tracking, Broadcast       bool   // CLIENT TRACKING, and its option BCAST
 	FollowsRedirects          bool   // the client has sent CLIENT CAPA redirect
+	NoTouch                   bool   // the client has sent CLIENT NO-TOUCH ON
 	Redirect                  int64  // of CLIENT TRACKING: the client's ID; 0: none, -1: no tracking
 }
 

@@ -170,7 +170,7 @@ func (s *shard) evacuate(r spanRef) (moved int) {
 	s.unlink(p)
 	for i := range uint32(p.fresh) {
 		if gone[i>>6]&(1<<(i&63)) == 0 {
-			s.move(shape.refOf(r, i), p.class)
+			s.move(s.refOf(r, shape, i), p.class)
 			moved++
 		}
 	}

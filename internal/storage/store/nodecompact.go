@@ -65,7 +65,7 @@ func (h *heap) leaveSparse(c uint32) {
 func (h *nodeHeap) isLeaving(ref uint32) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.chunks[ref>>offBits].meta == nil {
+	if h.chunks[h.chunkOf(ref)].meta == nil {
 		return false
 	}
 	_, s := h.spanOf(ref)

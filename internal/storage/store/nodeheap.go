@@ -33,6 +33,7 @@ type nodeHeap struct {
 
 func newNodeHeap(t *Table, src source) *nodeHeap {
 	h := &nodeHeap{table: t}
+	h.unitShift = nodeUnitShift
 	h.src = src
 	h.mem = t.mem
 	h.holds.Store(int32(len(t.stripes)))
@@ -40,19 +41,26 @@ func newNodeHeap(t *Table, src source) *nodeHeap {
 }
 
 func (h *nodeHeap) node(ref uint32) node {
-	return node{unsafe.Add(h.bases[ref>>offBits], uintptr(ref&offMask)<<unitShift)}
+	c, offset := splitRef(ref, nodeUnitShift)
+	return node{unsafe.Add(h.bases[c], offset)}
+}
+
+// nodeClassOf is classOf for a node, whose block has whole units.
+func nodeClassOf(size int) uint8 {
+	const unit = 1 << nodeUnitShift
+	return classOf(uint64(size+unit-1) &^ (unit - 1))
 }
 
 // newNode returns a block of at least size bytes for a node. Its reference count is 1, its level
 // and length are 0.
 func (h *nodeHeap) newNode(size int) (uint32, node) {
-	class := classOf(uint64(size))
+	class := nodeClassOf(size)
 	h.mu.Lock()
 	if h.bases == nil {
 		h.bases = (*[maxChunks]unsafe.Pointer)(h.source().alloc(basesSize))
 	}
 	ref, grown := h.alloc(class, uint64(size))
-	c := ref >> offBits
+	c := h.chunkOf(ref)
 	if base := h.chunks[c].base; h.bases[c] != base {
 		h.bases[c] = base
 	}

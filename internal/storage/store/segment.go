@@ -19,7 +19,7 @@ func (s *shard) newSegment() segment {
 
 func (s *shard) freeSegment(g segment) {
 	ref := g.header().ref
-	s.freeRun(ref>>offBits, pageOf(ref), 1)
+	s.freeRun(s.chunkOf(ref), s.pageOf(ref), 1)
 	s.book(-pageSize)
 }
 

@@ -243,7 +243,10 @@ func (s *shard) peek(h uint64, key []byte, e *Entry) (found bool) {
 	return b.p != nil
 }
 
-func (s *shard) block(ref uint32) block { return block{s.addr(ref)} }
+func (s *shard) block(ref uint32) block {
+	c, offset := splitRef(ref, entryUnitShift)
+	return block{unsafe.Add(s.chunks[c].base, offset)}
+}
 
 // version returns the version of an entry.
 func (s *shard) version(ref uint32) uint64 {

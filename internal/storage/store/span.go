@@ -26,8 +26,8 @@ type span struct {
 // spanRef is chunk<<8 | first page; 0 is none.
 type spanRef uint32
 
-// start returns the ref of the span's first block.
-func (r spanRef) start() uint32 { return pageRef(uint32(r>>8), int(uint8(r))) }
+// startOf returns the ref of a span's first block.
+func (h *heap) startOf(r spanRef) uint32 { return h.pageRef(uint32(r>>8), int(uint8(r))) }
 
 func (h *heap) span(r spanRef) *span {
 	return &h.chunks[r>>8].meta.spans[uint8(r)/4]
@@ -35,9 +35,9 @@ func (h *heap) span(r spanRef) *span {
 
 // spanOf finds the span that a block within a chunk belongs to.
 func (h *heap) spanOf(ref uint32) (spanRef, *span) {
-	c := ref >> offBits
+	c := h.chunkOf(ref)
 	m := h.chunks[c].meta
-	first := m.owner[pageOf(ref)]
+	first := m.owner[h.pageOf(ref)]
 	return spanRef(c<<8 | uint32(first)), &m.spans[first/4]
 }
 
@@ -53,7 +53,7 @@ func (h *heap) alloc(class uint8, size uint64) (ref uint32, grown int64) {
 		m := h.chunks[c].meta
 		m.dirty.unset(page, n)
 		m.spans[page/4] = span{class: class, pages: uint8(n), live: 1, refs: 1}
-		return pageRef(c, page), int64(n) * pageSize
+		return h.pageRef(c, page), int64(n) * pageSize
 	}
 	return h.allocBig(size, size)
 }
@@ -68,7 +68,7 @@ func (h *heap) allocBig(size, capacity uint64) (ref uint32, grown int64) {
 	c := h.addChunk(chunk{base: h.source().alloc(n), size: n, used: used, refs: 1})
 	h.inRuns += int64(used)
 	h.mem.grow(int64(used))
-	return c << offBits, int64(used)
+	return h.pageRef(c, 0), int64(used)
 }
 
 func (h *heap) allocSmall(class uint8) uint32 {
@@ -81,7 +81,7 @@ func (h *heap) allocSmall(class uint8) uint32 {
 	var block uint32
 	if s.free != 0 {
 		block = uint32(s.free - 1)
-		s.free = *h.freeLink(shape.refOf(r, block))
+		s.free = *h.freeLink(h.refOf(r, shape, block))
 	} else {
 		block = uint32(s.fresh)
 		s.fresh++
@@ -92,12 +92,12 @@ func (h *heap) allocSmall(class uint8) uint32 {
 	if s.live == shape.blocks {
 		h.unlink(s)
 	}
-	return shape.refOf(r, block)
+	return h.refOf(r, shape, block)
 }
 
 // refOf returns the ref of a block of the span r.
-func (shape *spanShape) refOf(r spanRef, block uint32) uint32 {
-	return r.start() + block*(shape.size>>unitShift)
+func (h *heap) refOf(r spanRef, shape *spanShape, block uint32) uint32 {
+	return h.startOf(r) + block*(shape.size>>h.unitShift)
 }
 
 // freeLink returns the place in a free block that continues the free list: see span.free.
@@ -119,7 +119,7 @@ func (h *heap) newSpan(class uint8) spanRef {
 
 // sizeOf returns the size of a block.
 func (h *heap) sizeOf(ref uint32) int64 {
-	if c := &h.chunks[ref>>offBits]; c.meta == nil {
+	if c := &h.chunks[h.chunkOf(ref)]; c.meta == nil {
 		return int64(c.used)
 	}
 	_, s := h.spanOf(ref)
@@ -129,7 +129,7 @@ func (h *heap) sizeOf(ref uint32) int64 {
 // release frees a block. It returns the number of bytes by which use has shrunk: 0 while a view still
 // reads the block.
 func (h *heap) release(ref uint32) int64 {
-	c := &h.chunks[ref>>offBits]
+	c := &h.chunks[h.chunkOf(ref)]
 	if c.meta == nil {
 		c.refs--
 		if c.refs > 0 {
@@ -137,7 +137,7 @@ func (h *heap) release(ref uint32) int64 {
 		}
 		used := int64(c.used)
 		h.inRuns -= used
-		h.dropChunk(ref >> offBits)
+		h.dropChunk(h.chunkOf(ref))
 		return used
 	}
 	r, s := h.spanOf(ref)
@@ -156,7 +156,7 @@ func (h *heap) release(ref uint32) int64 {
 
 func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	shape := &spanShapes[s.class]
-	block := (ref - r.start()) / (shape.size >> unitShift)
+	block := (ref - h.startOf(r)) / (shape.size >> h.unitShift)
 	if invariants.Enabled {
 		h.checkSpan(r)
 		invariants.Check(!h.isFree(r, block), "block %#x freed twice", ref)
@@ -203,7 +203,7 @@ func (h *heap) pins(ref uint32) int { return int(*h.readersOf(ref)) - 1 }
 
 // readersOf returns the reference count of a block that has its own run or mapping.
 func (h *heap) readersOf(ref uint32) *uint32 {
-	if c := &h.chunks[ref>>offBits]; c.meta == nil {
+	if c := &h.chunks[h.chunkOf(ref)]; c.meta == nil {
 		return &c.refs
 	}
 	_, s := h.spanOf(ref)
@@ -243,10 +243,10 @@ func (h *heap) freeBlocks(r spanRef, marks *[maxBlocks / 64]uint64) (n int) {
 			invariants.Check(block < uint32(s.fresh) && n <= int(s.fresh), "span %#x: free list runs wild", uint32(r))
 		}
 		marks[block>>6] |= 1 << (block & 63)
-		next = *h.freeLink(shape.refOf(r, block))
+		next = *h.freeLink(h.refOf(r, shape, block))
 	}
 	return n
 }
 
-// maxBlocks is the maximum number of blocks in a span: 16 KiB in blocks of 8 bytes.
-const maxBlocks = 4 * pageSize / 8
+// maxBlocks is the maximum number of blocks in a span: 16 KiB in blocks of 4 bytes.
+const maxBlocks = 4 * pageSize / fineStep

@@ -37,7 +37,7 @@ func (h *nodeHeap) nodeBytes(ref uint32) int64 {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return int64(h.chunks[ref>>offBits].used)
+	return int64(h.chunks[h.chunkOf(ref)].used)
 }
 
 // subtreeBytes returns the size of a node and of all nodes below it. It reads one cache line of each

@@ -22,7 +22,7 @@ func (t *tree) fit(p *path) {
 	if size < leafMost/4 && t.merge(p) {
 		return
 	}
-	if size >= n.blockBytes()*3/4 || classOf(uint64(grownLeafSize(size))) == n.class() {
+	if size >= n.blockBytes()*3/4 || nodeClassOf(grownLeafSize(size)) == n.class() {
 		return
 	}
 	ref, _ := t.copyLeaf(n, grownLeafSize(size))

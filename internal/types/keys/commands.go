@@ -36,18 +36,20 @@ func keyCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
 			Summary: "Returns how many of the keys exist.",
 			Tips:    "request_policy:multi_shard response_policy:agg_sum",
-			Merge:   command.MergeSum, Do: doExists, ShortRead: true,
+			Merge:   command.MergeSum, Do: doExists, ShortRead: true, Traits: command.NoTouch,
 		},
 		{
-			Name: "touch", Like: "exists",
-			Since:   "3.2.1",
-			Summary: "Returns how many of the keys exist, like EXISTS.",
+			Name: "touch", Flags: command.FastRead, KeyFlags: "RO",
+			Since: "3.2.1", Complexity: perKey, Syntax: "key...",
+			Summary: "Resets the idle times of the keys, and returns how many of them exist.",
+			Tips:    "request_policy:multi_shard response_policy:agg_sum",
+			Merge:   command.MergeSum, Do: doExists, ShortRead: true, Tag: command.TagTouch,
 		},
 		{
 			Name: "type", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Syntax: "key",
 			Summary: "Returns the type of a key's value.",
-			Do:      doType, ShortRead: true,
+			Do:      doType, ShortRead: true, Traits: command.NoTouch,
 		},
 		{
 			Name: "move", Flags: command.FastWrite, KeyFlags: "RW access update",
@@ -141,7 +143,7 @@ func expiryCommands() []*command.Spec {
 			Since: "1.0.0", Syntax: "key",
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
 			Tips:    "nondeterministic_output",
-			Do:      doTTL(true, 1000), ShortRead: true,
+			Do:      doTTL(true, 1000), ShortRead: true, Traits: command.NoTouch,
 		},
 		{
 			Name: "pttl", Like: "ttl",
@@ -153,7 +155,7 @@ func expiryCommands() []*command.Spec {
 			Name: "expiretime", Flags: command.FastRead,
 			Since: "7.0.0", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
-			Do:      doTTL(false, 1000), ShortRead: true,
+			Do:      doTTL(false, 1000), ShortRead: true, Traits: command.NoTouch,
 		},
 		{
 			Name: "pexpiretime", Like: "expiretime",

@@ -53,7 +53,7 @@ func (c *Entry) flags() string {
 		flag string
 	}{
 		{c.Monitor, "O"}, {c.Listening, "P"}, {c.Queued.Load() >= 0, "x"}, {c.Blocked, "b"}, {c.Tracking, "t"},
-		{c.Broadcast, "B"}, {c.Remote == session.UnixPeer(), "U"},
+		{c.Broadcast, "B"}, {c.Remote == session.UnixPeer(), "U"}, {c.NoTouch, "T"},
 	} {
 		if f.is {
 			flags += f.flag

@@ -1,0 +1,111 @@
+package optimistic
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/engine/remote"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// A copy has no idle time, and making one does not reset that of the original. Instead, a batch touches the originals
+// of the keys that its commands have used, just before its commit.
+//
+// A key that a job has found idle is touched only after the commit. Example: a script finds the list of a dead worker,
+// reads it and deletes it. If the commit has a conflict, the next attempt must find the list idle again.
+
+// maxIdleConflicts is how often a job runs again because a client has read a key that the job found idle and then
+// wrote. No reservation stops readers, so from then on the job gets 0 for all keys.
+const maxIdleConflicts = 5
+
+// IdleSeconds implements command.IdleData.
+func (f *finder) IdleSeconds(key []byte) (seconds int64, refusal *resp.Error) {
+	runner := f.ws.runner
+	if f.err == nil && runner.Set.Idle.Enabled() {
+		seconds, f.err = f.ws.source.idleSeconds(key)
+	}
+	return seconds, runner.IdleTimeRefusal()
+}
+
+// idleSeconds implements source.
+func (c *copySet) idleSeconds(key []byte) (int64, error) {
+	j := c.ws.job
+	k := &c.used[c.usedAt[string(key)]]
+	if k.touched || j.idleConflicts >= maxIdleConflicts {
+		return 0, nil
+	}
+	j.awaitsCommit = true // commitAndTouch needs the outcome
+	access := []remote.KeyAccess{{Partition: k.Partition, Key: k.key}}
+	err := c.source.accessKeys(access)
+	k.idle = max(k.idle, access[0].Seconds)
+	return access[0].Seconds, err
+}
+
+// idleSeconds implements source.
+func (s *clusterSource) idleSeconds(key []byte) (int64, error) {
+	seconds, err := s.copySet.idleSeconds(key)
+	return seconds, s.endAttempt(err)
+}
+
+// accessKeys implements copySource.
+func (s *clusterSource) accessKeys(accesses []remote.KeyAccess) error {
+	if !s.runner.Set.Idle.ReadsAtLeader() { // this is the only node
+		return s.copySet.accessKeys(accesses)
+	}
+	return s.AccessKeys(accesses)
+}
+
+// accessKeys implements copySource for the keys of this node.
+func (c *copySet) accessKeys(accesses []remote.KeyAccess) error {
+	for i, a := range accesses {
+		accesses[i].Seconds = c.runner.Set.Idle.Access(a.Partition, []byte(a.Key), a.Touch)
+	}
+	return nil
+}
+
+// commitAndTouch is committer.commit, and also resets the idle times of the used keys.
+func (b *batch) commitAndTouch(again bool) error {
+	needsLeader := func(j *job) bool { return j.scope != TwoStep || j.request.Level != wire.Local }
+	if again || !b.runner.Set.Idle.Enabled() || !slices.ContainsFunc(b.jobs, needsLeader) {
+		return b.committer.commit(again)
+	}
+	var afterCommit []remote.KeyAccess
+	b.accesses = b.accesses[:0]
+	for i := range b.used {
+		k := &b.used[i]
+		access := remote.KeyAccess{Partition: k.Partition, Key: k.key, Touch: true}
+		switch {
+		case !k.touched, k.version == 0:
+		case k.idle == 0:
+			b.accesses = append(b.accesses, access)
+		default:
+			afterCommit = append(afterCommit, access)
+			if k.written { // check that it is still idle
+				access.Touch = false
+				b.accesses = append(b.accesses, access)
+			}
+		}
+	}
+	err := b.source.accessKeys(b.accesses)
+	stalled := errors.Is(err, remote.ErrStalled)
+	if err == nil || stalled {
+		err = b.committer.commit(stalled || b.countIdleConflict())
+	}
+	if err == nil {
+		_ = b.source.accessKeys(afterCommit) // the jobs have taken effect, so they cannot fail
+	}
+	return err
+}
+
+// countIdleConflict reports whether b.accesses show a shorter idle time than a job has seen.
+func (b *batch) countIdleConflict() bool {
+	wasUsed := func(a remote.KeyAccess) bool { return !a.Touch && a.Seconds < b.used[b.usedAt[a.Key]].idle }
+	if !slices.ContainsFunc(b.accesses, wasUsed) {
+		return false
+	}
+	for _, j := range b.jobs {
+		j.idleConflicts++
+	}
+	return true
+}

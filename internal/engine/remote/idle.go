@@ -1,0 +1,56 @@
+package remote
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+)
+
+// KeyAccess has the arguments and the result of partition.IdleTimes.Access.
+type KeyAccess struct {
+	Partition *partition.Partition
+	Key       string
+	Touch     bool
+	Seconds   int64
+}
+
+// AccessKeys executes accesses at the leaders of their keys, and sets their Seconds.
+func (v *View) AccessKeys(accesses []KeyAccess) error {
+	requests := map[int]exchange.Writer{}
+	results := map[int][]*int64{}
+	for i, a := range accesses {
+		number := a.Partition.Number
+		out := requests[number]
+		if out == nil {
+			out.Bool(!v.stateOf(number).leaderConfirmed)
+		}
+		out.String(a.Key)
+		out.Bool(a.Touch)
+		requests[number] = out
+		results[number] = append(results[number], &accesses[i].Seconds)
+	}
+	return v.ask(exchange.IdleTimes, requests, v.timeout, func(partition int, in *exchange.Reader) {
+		v.stateOf(partition).leaderConfirmed = true
+		for _, seconds := range results[partition] {
+			*seconds = int64(in.Number())
+		}
+	})
+}
+
+// idleTimes answers View.AccessKeys at the leader.
+func (s *Service) idleTimes(
+	_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
+) error {
+	if needsBarrier := in.Bool(); needsBarrier {
+		if _, err := s.data.AwaitReadBarrier(p); err != nil {
+			return err
+		}
+	}
+	for in.More() {
+		key := in.Bytes()
+		touch := in.Bool()
+		out.Number(uint64(s.data.Set.Idle.Access(p, key, touch)))
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package store
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
+)
+
+func TestAccessTime_NeverOverstatesWhateverPausesItsGoroutine(t *testing.T) {
+	property.Check(t, func(t *rapid.T) {
+		m := NewMemory(0)
+		m.accessTime.Store(math.MaxUint32 - 10)
+		pauses := rapid.SampledFrom([]time.Duration{0, time.Millisecond, 99 * time.Millisecond, time.Minute})
+		var now time.Duration
+		lastSeen := map[AccessTime]time.Duration{}
+		pause := func() {
+			now += pauses.Draw(t, "pause")
+			lastSeen[m.AccessTime()] = now
+			for reading, at := range lastSeen {
+				if got := m.Since(reading); got > now-at {
+					t.Fatalf("Since() = %v, want at most %v", got, now-at)
+				}
+			}
+		}
+		for range 20 {
+			m.AdvanceAccessTime(func() time.Duration {
+				pause()
+				defer pause()
+				return now
+			})
+		}
+	})
+}
+
+func TestIdleTime_SurvivesGrowthAndCompactionBesideBusyKeys(t *testing.T) {
+	const keys, idleEvery = 20_000, 100
+	table := New(Options{})
+	defer table.Close()
+	each := func(n int, do func(s *Stripe, h uint64, key []byte, idle bool)) {
+		for i := range n {
+			key := fmt.Append(nil, "key:", i)
+			s, h := table.LockKey(key)
+			do(s, h, key, i < keys && i%idleEvery == 0)
+			s.Unlock()
+		}
+	}
+	each(keys, func(s *Stripe, h uint64, key []byte, _ bool) { s.Put(h, key, key, Meta{}) })
+	table.mem.accessTime.Add(uint32(time.Minute / accessTick))
+	each(3*keys, func(s *Stripe, h uint64, key []byte, idle bool) {
+		if !s.Access(h, key, new(Entry), !idle) {
+			s.Put(h, key, key, Meta{})
+		}
+	})
+	for range 2 {
+		each(3*keys, func(s *Stripe, h uint64, key []byte, idle bool) {
+			if got := s.IdleTime(h, key); (got > 59*time.Second) != idle {
+				t.Errorf("IdleTime(%s) = %v, want a minute: %v", key, got, idle)
+			}
+			if !idle {
+				s.Delete(h, key)
+			}
+		})
+		table.Compact()
+	}
+}

@@ -1,0 +1,210 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const (
+	// idlePause is simulated time, after which an unused key has an idle time of at least 2.
+	idlePause = 3 * time.Second
+
+	callScript = "return redis.pcall(unpack(ARGV))"
+	// listingScript runs on copies, and in a cluster across partitions.
+	listingScript = "redis.call('DBSIZE') " + callScript
+	recoverScript = `local n = 0
+		for _, key in ipairs(redis.call('KEYS', 'batch:*')) do
+			if redis.call('OBJECT', 'IDLETIME', key) >= 2 then
+				n = redis.call('RPUSH', 'inbox', unpack(redis.call('LRANGE', key, 0, -1)))
+				redis.call('DEL', key)
+			end
+		end
+		return n`
+)
+
+// waysToSend has a function for each path of a command through the engine.
+var waysToSend = map[string]func(c *resptest.Client, args []string){
+	"alone":       func(c *resptest.Client, args []string) { c.Do(args) },
+	"in a script": func(c *resptest.Client, args []string) { c.Do("EVAL", callScript, 0, args) },
+	"on copies":   func(c *resptest.Client, args []string) { c.Do("EVAL", listingScript, 0, args) },
+	"beside a write": func(c *resptest.Client, args []string) {
+		c.Pipeline([][]string{{"MULTI"}, {"INCR", "n"}, args, {"EXEC"}})
+	},
+	"in a long read": func(c *resptest.Client, args []string) {
+		c.Pipeline([][]string{{"MULTI"}, {"SRANDMEMBER", "one", "-20000"}, args, {"EXEC"}})
+	},
+}
+
+// wantIdle checks that a key was unused for idlePause, or has just been used.
+func wantIdle(t *testing.T, c *resptest.Client, key string, idle bool, after ...any) {
+	t.Helper()
+	if got := c.Int("OBJECT IDLETIME", key); (idle && got < 2) || (!idle && got != 0) {
+		t.Errorf("after %v, OBJECT IDLETIME %s = %d, want idle: %v", after, key, got, idle)
+	}
+}
+
+// exampleRequests returns a short request for every command on data.
+func exampleRequests(t *testing.T) (all [][]string) {
+	text, err := os.ReadFile("../../internal/types/testdata/work.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shorten := strings.NewReplacer("<", "", ">", "", "%", "1", "20000", "1", "50000000", "1", "stream >", "stream >")
+	for line := range strings.Lines(shorten.Replace(string(text))) {
+		if words := strings.Fields(line); len(words) > 0 && words[0] != "#" && words[0] != "VEGA" {
+			for name := range strings.SplitSeq(words[0], ",") {
+				all = append(all, append([]string{name}, words[1:]...))
+			}
+		}
+	}
+	return all
+}
+
+// Each key holds a string, so most commands fail. As in Redis, that is a use too.
+func TestIdleTime_IsResetByAllCommandsButThoseThatInspectAKey(t *testing.T) {
+	t.Parallel()
+	inspecting := strings.Fields("EXISTS TYPE TTL PTTL EXPIRETIME PEXPIRETIME OBJECT MEMORY")
+	bubble.Test(t, func(t *testing.T) {
+		c := resptest.Dial(t, vegadbtest.Start(t).Addr(), "SADD one 1")
+		for way, send := range waysToSend {
+			requests := map[string][]string{}
+			for i, args := range exampleRequests(t) {
+				var words [][]byte
+				for _, arg := range args {
+					words = append(words, []byte(arg))
+				}
+				spec, err := types.Table().Resolve(words)
+				if err != nil {
+					t.Fatalf("%v: %v", args, err)
+				}
+				keys := spec.KeysOf(words)
+				key := fmt.Sprint("key", i)
+				for at := range args {
+					if slices.ContainsFunc(slices.Collect(keys.All), func(k []byte) bool { return string(k) == args[at] }) {
+						args[at] = key
+					}
+				}
+				if args[0] == "COPY" { // it refuses equal keys before it looks at them
+					args[2] = "copy"
+				}
+				requests[key] = args
+				c.Want("+OK", "SET", key, 1)
+			}
+			time.Sleep(idlePause)
+			for key, args := range requests {
+				send(c, args)
+				if c.Int("EXISTS", key) == 1 {
+					wantIdle(t, c, key, slices.Contains(inspecting, args[0]), args, way)
+				}
+			}
+		}
+	})
+}
+
+func TestIdleTime_FollowsPatternsNativeReadsAndNoTouch(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.Start(t).Addr()
+		c := resptest.Dial(t, addr, "SADD one 1", "MSET w1 1 native 1 quiet 1 touched 1")
+		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+		time.Sleep(idlePause)
+		if _, err := db.Get(t.Context(), "native"); err != nil {
+			t.Fatal(err)
+		}
+		c.DoAll("SORT one BY w*", "SCAN 0", "WATCH quiet", "MULTI", "INCR n", "EXEC")
+		c.DoAll("CLIENT NO-TOUCH ON", "GET quiet", "STRLEN quiet", "TOUCH touched")
+		c.Want("1", "EVAL", callScript, 0, "GET", "quiet")
+		for _, key := range []string{"w1", "native", "quiet", "touched"} {
+			wantIdle(t, c, key, key == "quiet", "the reads")
+		}
+	})
+}
+
+func (p *pool) setIdleTime(value string) {
+	admin := inprocess.Open(p.t, client.Options{Addresses: p.addrs[:1]})
+	_, err := admin.Admin(p.t.Context(), fmt.Appendf(nil, `{"op":"settings","key":"idle-time","value":%q}`, value))
+	p.must(err)
+	time.Sleep(time.Second)
+}
+
+func TestIdleTime_CountsTheReadsAtEveryNodeAndRouter(t *testing.T) {
+	withPool(t, func(p *pool) {
+		keepLeadersSpread(p.t, p.DevCluster)
+		for _, c := range p.dialAll() {
+			c.Want(resptest.AnyInt, "SADD one 1")
+			c.Want(resptest.Contains("idle-time on"), "OBJECT IDLETIME one")
+			c.Want(resptest.Contains("idle-time on"), "EVAL", listingScript, 0, "OBJECT", "IDLETIME", "one")
+		}
+		p.setIdleTime("on")
+		askers := p.dialAll("VEGA CONSISTENCY local")
+		for _, level := range []string{"linearizable", "lease", "session", "bounded 5000"} {
+			for _, c := range p.dialAll("VEGA CONSISTENCY " + level) {
+				for way := range waysToSend {
+					c.Want("+OK", "SET", way, 1)
+				}
+				time.Sleep(idlePause)
+				for way, send := range waysToSend {
+					send(c, []string{"OBJECT", "IDLETIME", way})
+					send(c, []string{"TTL", way})
+					for _, asker := range askers {
+						wantIdle(p.t, asker, way, true, "TTL", level)
+					}
+					send(c, []string{"GET", way})
+					wantIdle(p.t, c, way, false, "GET", level)
+				}
+			}
+		}
+		c := p.dialAll()[poolNodes]
+		c.DoAll("RPUSH batch:dead a b", "RPUSH batch:alive c")
+		time.Sleep(idlePause)
+		c.Want(1, "LLEN batch:alive")
+		c.Want(2, "EVAL", recoverScript, 0)
+	})
+}
+
+func TestIdleTime_StartsAgainWhenALeaderMayHaveMissedReads(t *testing.T) {
+	withPool(t, func(p *pool) {
+		keepLeadersSpread(p.t, p.DevCluster)
+		keys := []string{"a", "b", "c"} // one in each partition
+		c := dialRESP3(p.t, p.addrs[0], "MSET a 1 b 1 c 1")
+		check := func(event string, least int, do func()) {
+			time.Sleep(time.Minute)
+			readAt := time.Now()
+			for _, key := range keys {
+				c.Want("1", "GET", key)
+			}
+			do()
+			time.Sleep(10 * time.Second)
+			for _, key := range keys {
+				got := c.Int("OBJECT IDLETIME", key)
+				if most := int(time.Since(readAt).Seconds()); got < least || got > most {
+					p.t.Errorf("after %s, OBJECT IDLETIME %s = %d, want %d to %d", event, key, got, least, most)
+				}
+			}
+		}
+		check("the switch", 2, func() { p.setIdleTime("on") })
+		check("a failover", 2, func() { p.must(p.Stop(p.t.Context(), 1)) })
+		p.setIdleTime("off")
+		p.setIdleTime("on")
+		time.Sleep(idlePause)
+		wantIdle(p.t, c, "a", false, "a switch that a member has missed")
+		check("a restart", 0, func() {
+			_, err := p.Restart(1)
+			p.must(err)
+		})
+		check("all that", 2, func() {})
+	})
+}
