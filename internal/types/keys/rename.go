@@ -128,7 +128,7 @@ func doCopy(c *command.Call) {
 		c.W.Errf("source and destination objects are the same")
 		return
 	}
-	if !o.replace && c.Peek(to) != nil {
+	if c.Peek(from) == nil || (!o.replace && c.Peek(to) != nil) { // a refused copy uses its source, too
 		c.W.Int(0)
 		return
 	}
