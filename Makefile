@@ -281,8 +281,8 @@ bench-sweep: ## every family of commands at several sizes beside Redis, the wors
 	$(MAKE) bench-peers ROWS=sweep ROUNDS=3
 
 .PHONY: endurance
-endurance: build ## an hour of load and trouble for three nodes: does anything grow? (ARGS="--for 10m --seed N")
-	$(GO) -C bench run ./cmd/endurance $(ARGS)
+endurance: $(if $(SERVER),,build) ## an hour of load and faults for three nearly full containers: is anything lost, does anything grow? (SERVER=a built vega-server; ARGS="--for 10m --rate 50"; Linux, root, iproute2)
+	$(GO) -C bench run ./cmd/endurance --server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
 
 .PHONY: pgo
 pgo: ## record a new CPU profile, with which releases of vega-server are optimized (five minutes)

@@ -3,59 +3,104 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"math/rand/v2"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// faults returns the faults of a run. Each ends only when the cluster has converged again.
-func faults() []clustertest.Fault {
-	all := []clustertest.Fault{
-		clustertest.Kill(clustertest.AnyNode, 3*time.Second),
-		clustertest.Pause(clustertest.AnyNode, 4*time.Second),
-		clustertest.Terminate(clustertest.AnyNode, 0),
-		clustertest.Transfer(),
-		{Name: "a fourth node", Inject: joinAndLeave},
-		{Name: "drain", For: 5 * time.Second, Inject: drain},
-	}
-	for i, fault := range all {
-		all[i].Inject = func(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
-			log.Print(fault.Name)
-			end, err := fault.Inject(ctx, c, rng)
-			return func(ctx context.Context) (err error) {
-				if end != nil {
-					err = end(ctx)
-				}
-				return errors.Join(err, c.WaitSettled(ctx))
-			}, err
-		}
-	}
-	return all
+// sparedNode is the last node. It is never restarted, because that would hide a leak.
+const sparedNode = nodes
+
+func restartable(_ context.Context, c *clustertest.Cluster, rng *rand.Rand) (*clustertest.Node, error) {
+	return c.Node(1 + rng.IntN(sparedNode-1)), nil
 }
 
-// joinAndLeave does its work while it heals, because the end of the run must not interrupt it.
-func joinAndLeave(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (clustertest.Heal, error) {
-	return func(ctx context.Context) error {
-		n, err := c.Add(ctx)
+// injectFaults injects each kind of fault in turn. The cluster must recover before the next one.
+func (r *run) injectFaults(ctx context.Context) {
+	const lasting = 8 * time.Second
+	faults := []clustertest.Fault{
+		clustertest.Kill(restartable, lasting),
+		clustertest.Pause(clustertest.AnyNode, lasting),
+		clustertest.Isolate(clustertest.AnyNode, lasting),
+		clustertest.Transfer(),
+		clustertest.Terminate(restartable, 0),
+		clustertest.StalledDisk(clustertest.AnyNode, lasting),
+		clustertest.Triangle(clustertest.AnyNode, lasting),
+		{Name: "drain", For: lasting, Inject: drain},
+	}
+	r.repeat(ctx, r.faultEvery, func(i int) error {
+		nemesis := clustertest.Nemesis{Seed: r.seed + uint64(i), Faults: faults[i%len(faults):][:1], Count: 1}
+		_, err := nemesis.Run(ctx, r.cluster)
+		r.counts.add("faults", 1)
+		if errors.Is(err, context.DeadlineExceeded) {
+			log.Printf("slow, but no failure yet: %v", err)
+			err = nil
+		}
+		return errors.Join(err, r.awaitRecovery(ctx))
+	})
+}
+
+// awaitRecovery waits until the cluster has converged. It restarts a node that has crashed.
+func (r *run) awaitRecovery(ctx context.Context) error {
+	return r.retry(ctx, "recovery", func() error {
+		for _, n := range r.cluster.Nodes() {
+			if !n.Running() {
+				r.check(fmt.Errorf("%s has ended by itself:\n%s", n, n.Log(10)))
+				r.check(n.Launch())
+			}
+		}
+		s, err := r.cluster.Status(ctx)
 		if err != nil {
 			return err
 		}
-		err = errors.Join(c.WaitSettled(ctx), c.Drain(ctx, n), c.Remove(ctx, n, false))
-		n.Retire()
-		return errors.Join(err, n.Wipe())
-	}, nil
+		return status.Converged(&s)
+	})
+}
+
+// compareReplicas repeats the cluster's own comparison until it has covered all replicas.
+func (r *run) compareReplicas(ctx context.Context) error {
+	var started wire.AdminVerifyReply
+	return r.retry(ctx, "comparison of the replicas", func() error {
+		if started.Round == 0 {
+			if err := r.cluster.Command(ctx, wire.AdminRequest{Op: wire.AdminVerify}, &started); err != nil {
+				return err
+			}
+		}
+		s, err := r.cluster.Status(ctx)
+		if err != nil {
+			return err
+		}
+		for _, p := range s.Partitions {
+			switch v := p.Verification; {
+			case len(v.Differing) > 0:
+				r.check(fmt.Errorf("the replicas of partition %d differ: %+v", p.Number, v))
+				return nil
+			case v.Round < started.Round:
+				return errors.New("it is still running")
+			case len(v.Checked) < nodes:
+				started.Round = 0
+				return fmt.Errorf("partition %d has unchecked replicas: %v", p.Number, v.Unchecked)
+			}
+		}
+		r.counts.add("comparisons", 1)
+		return nil
+	})
 }
 
 // drain takes the leaders from a node. With three nodes, its replicas have nowhere to go.
 func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
-	id, err := c.Node(1 + rng.IntN(3)).ID()
+	id, err := c.Node(1 + rng.IntN(nodes)).ID()
 	if err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context) error {
-		return c.Command(ctx, wire.AdminRequest{Op: wire.AdminUndrain, Node: id}, nil)
+		return clustertest.Poll(ctx, func() error {
+			return c.Command(ctx, wire.AdminRequest{Op: wire.AdminUndrain, Node: id}, nil)
+		})
 	}, c.Command(ctx, wire.AdminRequest{Op: wire.AdminDrain, Node: id}, nil)
 }

@@ -1,180 +1,173 @@
-// Command endurance runs three nodes of VegaDB under load, with one fault after the other.
+// Command endurance runs three nearly full nodes in cgroups of 512 MiB, with a job queue, a search
+// index and a fault every minute. It needs Linux, root, iproute2 and loop devices.
 //
-//	make endurance                    an hour
-//	make endurance ARGS="--for 10m"   too short to find slow leaks
+//	make endurance                                     an hour
+//	make endurance SERVER=/usr/local/bin/vega-server   with a server that is already built
+//	make endurance ARGS="--for 5m --fault-every 25s"   too short to find slow leaks
 //
-// It fails if a call fails, if a history is not legal, or if a resource grows (usage.go).
+// It fails if a write or a job is lost, a search or a history is wrong, replicas differ, a node
+// crashes or is killed by the kernel, or a resource grows (usage.go). Clients repeat failed calls,
+// and only a call that fails for five minutes counts, so the machine may be busy. The run
+// continues after a failure, and leaves its logs and samples in the directory that it prints.
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"log"
+	"math"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/signal"
-	"strings"
+	"path/filepath"
+	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/prakashpandey/vegadb/bench/internal/adapter"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// callTimeout is longer than a failover.
-const callTimeout = 10 * time.Second
+const (
+	nodes          = 3
+	containerBytes = 512 << 20
+	callTimeout    = 10 * time.Second // longer than a failover
+)
 
 type options struct {
-	server, dir  string
-	length, rest time.Duration
-	rate         float64
-	entries      int64
-	seed         uint64
+	server, dir, cgroup string
+	length, faultEvery  time.Duration
+	rate                int
+	seed                uint64
 }
 
 func main() {
-	var o options
-	flag.DurationVar(&o.length, "for", time.Hour, "duration of the run")
-	flag.DurationVar(&o.rest, "rest", 20*time.Second, "average time between two faults")
-	flag.Float64Var(&o.rate, "rate", 1000, "keys per second of each of the three workloads")
-	flag.Int64Var(&o.entries, "entries", 100_000, "keys in use")
-	flag.Uint64Var(&o.seed, "seed", rand.Uint64()>>12, "seed of the load and the faults")
-	flag.StringVar(&o.server, "server", "../vega-server", "the vega-server to run")
-	flag.StringVar(&o.dir, "dir", "", "directory for the files of the nodes (default: a temporary directory)")
+	r := &run{}
+	flag.DurationVar(&r.length, "for", time.Hour, "duration of the run, after the nodes are filled")
+	flag.DurationVar(&r.faultEvery, "fault-every", time.Minute, "time from one fault to the next")
+	flag.IntVar(&r.rate, "rate", 15, "jobs, updates of documents, and operations of a history per second, each")
+	flag.Uint64Var(&r.seed, "seed", rand.Uint64()>>12, "seed of the load and the faults")
+	flag.StringVar(&r.server, "server", "../vega-server", "the vega-server to run")
+	flag.StringVar(&r.dir, "dir", "", "directory for the disks, logs and samples (default: the temporary one)")
+	flag.StringVar(&r.cgroup, "cgroup", "", "create the cgroups below this directory (default: the own cgroup)")
 	flag.Parse()
-	log.Printf("%v with seed %d", o.length, o.seed)
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	if err := run(ctx, o); err != nil {
-		log.Fatal(err)
+	if r.length <= 0 || r.faultEvery <= 0 || r.rate <= 0 {
+		log.Fatal("--for, --fault-every and --rate must be positive")
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	r.check(r.withCluster(ctx))
+	r.check(ctx.Err())
+	if r.failures.Load() > 0 {
+		log.Fatalf("FAIL: %d failures; %v; see %s", r.failures.Load(), &r.counts, r.dir)
+	}
+	log.Printf("PASS: %v", &r.counts)
 }
 
-func run(ctx context.Context, o options) (err error) {
-	// With small files, an hour has the snapshots and truncations of a day. The history reaches its full length
-	// within the first third of the run.
-	args := "--log-segment-bytes 8MiB --snapshot-log-bytes 16MiB --history " + max(o.length/12, time.Minute).String()
-	c, err := clustertest.Open(ctx, clustertest.Options{
-		Server: o.server, Dir: o.dir, Nodes: 3, Partitions: 12, Args: strings.Fields(args),
+// withCluster starts the cluster, exercises it, and removes everything but the logs and samples.
+func (r *run) withCluster(ctx context.Context) (err error) {
+	r.dir, err = os.MkdirTemp(r.dir, "endurance-")
+	if err != nil {
+		return err
+	}
+	groups, err := clustertest.NewCgroups(r.cgroup, containerBytes)
+	if err != nil {
+		return err
+	}
+	defer func() { r.check(groups.Close()) }()
+
+	// With the default history of an hour, disk use would rightly grow until the end.
+	retention := max(r.length/12, time.Minute)
+	args := []string{"--history", retention.String(), "--log-segment-bytes", "8MiB"}
+	log.Printf("%v with seed %d and the settings %v; logs and samples: %s", r.length, r.seed, args, r.dir)
+	r.cluster, err = clustertest.Open(ctx, clustertest.Options{
+		Server: r.server, Dir: r.dir, Nodes: nodes, Partitions: 6, ServerDefaults: true, Args: args,
+		Prefix: groups.Prefix, Network: clustertest.Namespaces, DiskBytes: 6 << 30,
 	})
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			log.Print(c.Report())
-		}
-		err = errors.Join(err, c.Close())
-	}()
-	addrs := c.Addrs()
-	db, err := client.Open(ctx, client.Options{Addresses: addrs, Timeout: callTimeout})
+	err = r.exercise(ctx)
+	r.save("events.log", r.cluster.Report())
+	r.save("retries.log", r.retries.join("\n"))
+	for _, n := range r.cluster.Nodes() {
+		r.save(fmt.Sprintf("node-%d.log", n.Number), n.Log(math.MaxInt))
+	}
+	return errors.Join(err, r.cluster.Close())
+}
+
+func (r *run) save(name, text string) {
+	r.check(os.WriteFile(filepath.Join(r.dir, name), []byte(text+"\n"), 0o600))
+}
+
+// exercise fills the nodes, runs the load and the faults, and checks the final state.
+func (r *run) exercise(ctx context.Context) error {
+	r.redis = connect(r.cluster.Addrs())
+	defer r.redis.Close()
+	docs := &documents{run: r}
+	if err := docs.fill(ctx); err != nil {
+		return err
+	}
+	r.began = time.Now()
+	r.cluster.Event("the load starts at %s", r.began.Format(time.TimeOnly))
+	var tasks sync.WaitGroup
+	for writer := range writers {
+		tasks.Go(func() { docs.keepUpdating(ctx, writer) })
+	}
+	tasks.Go(func() { r.check(r.runJobs(ctx)) })
+	tasks.Go(func() { r.check(r.checkHistories(ctx)) })
+	tasks.Go(func() { r.check(r.watchUsage(ctx)) })
+	tasks.Go(func() { r.injectFaults(ctx) })
+	// A snapshot from the leader could repair a difference before the final comparison.
+	tasks.Go(func() { r.repeat(ctx, r.length/4, func(int) error { return r.compareReplicas(ctx) }) })
+	tasks.Wait()
+	log.Print("reading all documents, and comparing the replicas")
+	return errors.Join(r.awaitRecovery(ctx), docs.checkAll(ctx), r.compareReplicas(ctx))
+}
+
+// connect returns a client whose connections go to random nodes, as through a load balancer.
+func connect(addrs []string) *redis.Client {
+	logging.Disable() // it reports every attempt to reach a node that is meant to be down
+	return redis.NewClient(&redis.Options{
+		Protocol: 2, ReadTimeout: callTimeout, PoolSize: 16,
+		ConnMaxLifetime: 20 * time.Second, // otherwise all would end up at the spared node
+		Dialer: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, addrs[rand.N(len(addrs))])
+		},
+	})
+}
+
+// checkHistories records and checks one history of the Go client after the other.
+func (r *run) checkHistories(ctx context.Context) error {
+	db, err := client.Open(ctx, client.Options{Addresses: r.cluster.Addrs(), Timeout: callTimeout})
 	if err != nil {
 		return err
 	}
 	defer db.Close()
-
-	group, ctx := errgroup.WithContext(ctx)
-	running, cancel := context.WithTimeout(ctx, o.length)
-	defer cancel()
-	group.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "read=60,update=39,scan=1", 1) })
-	group.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "update=1", 20) })
-	group.Go(func() error { return o.load(ctx, goRedis(addrs), "a", 1) })
-	group.Go(func() error { return check(running, db, o.seed) })
-	group.Go(func() error {
-		count, err := clustertest.Nemesis{Seed: o.seed, Pause: o.rest, Faults: faults()}.Run(running, c)
-		log.Printf("%d faults", count)
-		return err
-	})
-	used := watchUsage(running, c, o.length)
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	return used.check(os.Stdout)
-}
-
-// load runs a workload at a steady rate. It ends at the first failed call, so that the logs still show the cause.
-func (o options) load(ctx context.Context, target workload.Target, mix string, batch int) error {
-	defer target.Close()
-	shares, err := workload.ParseMix(mix)
-	if err != nil {
-		return err
-	}
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	report, err := workload.Run(ctx, target, workload.Config{
-		Mix: shares, Batch: batch, Distribution: workload.Uniform, Records: o.entries,
-		ValueSizes: workload.Sizes{Min: 50, Max: 150}, Callers: 8, Rate: o.rate, Duration: o.length, Seed: o.seed,
-		Classify: func(err error) string {
-			fail(err)
-			return "failed"
-		},
-	})
-	if err := cmp.Or(err, context.Cause(ctx)); err != nil {
-		return fmt.Errorf("workload %s: %w", mix, err)
-	}
-	log.Printf("workload %s: %d calls, none failed", mix, report.Run.All.Count)
-	return nil
-}
-
-// goRedis returns a client for Redis Cluster. The keys that it writes expire within a minute.
-func goRedis(addrs []string) workload.Target {
-	logging.Disable() // it reports every attempt to reach a node that is meant to be down
-	c := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: addrs,
-		// Only the deadline ends a call, as in the Go client.
-		MaxRedirects: 10_000,
-		// A dead node sends no MOVED, and by default the client reloads the slots only once a minute.
-		ClusterStateReloadInterval: 2 * time.Second,
-		// With the default dialer, a call skips an address that it has failed to dial, even if
-		// that node has restarted and leads again.
-		Dialer: new(net.Dialer).DialContext,
-	})
-	do := func(ctx context.Context, ops []workload.Op) error {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		op := ops[0]
-		if op.Kind != workload.Read {
-			return c.Set(ctx, string(op.Key), op.Value, time.Second+rand.N(time.Minute)).Err()
-		}
-		if err := c.Get(ctx, string(op.Key)).Err(); !errors.Is(err, redis.Nil) {
-			return err
-		}
-		return nil
-	}
-	return adapter.Target{Do: do, Release: func() { c.Close() }}
-}
-
-// check records and checks one history after the other, until ctx ends. Each spans several faults.
-func check(ctx context.Context, db *client.Client, seed uint64) error {
 	levels := [][]history.Level{
 		{history.Linearizable}, {history.Lease}, {history.Linearizable, history.Session, history.Bounded},
 	}
-	for i := 0; ctx.Err() == nil; i++ {
-		r, err := checker.Run(ctx, db, checker.Options{For: 90 * time.Second, Workload: history.Workload{
-			Seed: seed + uint64(i), Clients: 4, Pause: 20 * time.Millisecond, Timeout: callTimeout,
+	r.repeat(ctx, time.Second, func(i int) error {
+		result, err := checker.Run(ctx, db, checker.Options{For: 90 * time.Second, Workload: history.Workload{
+			Seed: r.seed + uint64(i), Clients: writers, Pause: writers * r.interval(), Timeout: callTimeout,
 			Levels: levels[i%len(levels)], Prefix: fmt.Sprintf("check:%d:", i),
 		}})
-		if err != nil && i > 0 && ctx.Err() != nil {
-			break // the run ended before this history started
-		}
 		if err != nil {
 			return err
 		}
-		if r.Promised.Verdict != history.Legal || r.Unread > 0 {
-			return fmt.Errorf("%d keys cannot be read, and the history is %s", r.Unread, r.Promised)
+		if result.Promised.Verdict != history.Legal || result.Unread > 0 {
+			return fmt.Errorf("%d keys cannot be read, and the history is %s", result.Unread, result.Promised)
 		}
-		log.Printf("%d operations are legal; the longest time without an answer was %v", r.Promised.Ops, r.Silence)
-	}
+		r.counts.add("operations in histories", result.Promised.Ops)
+		return nil
+	})
 	return nil
 }

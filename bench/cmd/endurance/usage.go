@@ -6,53 +6,61 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-const diskBytes = "bytes on the disk"
+const (
+	diskBytes     = "disk_bytes" // the others are metrics of the server
+	residentBytes = "process_resident_memory_bytes"
+	usedBytes     = "vegadb_memory_used_bytes"
+	limitBytes    = "vegadb_memory_limit_bytes"
+	goroutines    = "go_goroutines"
+)
 
-// resources must stay bounded. The first third of a run fills caches and tables. In the last third, no node may use
-// more than any node in the second, plus an allowance for the times of snapshots and the places of leaders.
+// resources must level off. The first third of a run fills caches and the history. A node's median
+// in the last third may exceed that in the second only by an allowance. Peaks would not do,
+// because they depend on the faults and on the other work of the machine.
 var resources = []struct {
-	name         string  // of a metric, or diskBytes
+	name         string
 	share, least float64 // the allowance is the larger one
+	durable      bool    // a restart does not reset it, so it counts on all nodes
 }{
-	{"process_resident_memory_bytes", 0.10, 16 << 20},
-	{"go_memstats_heap_inuse_bytes", 0.15, 16 << 20},
-	{"vegadb_memory_used_bytes", 0.05, 4 << 20},
-	{diskBytes, 0.15, 32 << 20},
-	{"process_open_fds", 0.10, 8},
-	{"go_goroutines", 0.10, 16},
+	{residentBytes, 0.05, 16 << 20, false},
+	{"go_memstats_heap_inuse_bytes", 0.10, 16 << 20, false},
+	{usedBytes, 0.02, 4 << 20, true},
+	{diskBytes, 0.10, 32 << 20, true},
+	{"process_open_fds", 0.10, 8, false},
+	{goroutines, 0.10, 8, false},
 }
 
-// usage has the highest value of each metric in each third of a run.
-type usage [3]map[string]float64
+// sample has the metrics of a node at one time.
+type sample map[string]float64
 
-// watchUsage samples all nodes until ctx ends.
-func watchUsage(ctx context.Context, c *clustertest.Cluster, length time.Duration) usage {
-	used := usage{{}, {}, {}}
-	for began := time.Now(); timeutil.Sleep(ctx, 5*time.Second); {
-		highest := used[min(3*time.Since(began)/length, 2)]
-		for _, n := range c.Nodes() {
-			asked, cancel := context.WithTimeout(ctx, 2*time.Second)
-			page, _ := clustertest.Fetch(asked, n.Admin+"/metrics") // a node that is down has no sample
-			cancel()
-			for line := range strings.Lines(string(page)) {
-				var name string
-				var value float64
-				if _, err := fmt.Sscan(line, &name, &value); err == nil {
-					highest[name] = max(highest[name], value)
-				}
-			}
-			highest[diskBytes] = max(highest[diskBytes], sizeOfFiles(n.DataDir))
+func (s sample) fullness() float64 { return s[usedBytes] / s[limitBytes] }
+
+func takeSample(ctx context.Context, n *clustertest.Node) (sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	page, err := clustertest.Fetch(ctx, n.Admin+"/metrics")
+	if err != nil {
+		return nil, err
+	}
+	s := sample{diskBytes: sizeOfFiles(n.DataDir)}
+	for line := range strings.Lines(string(page)) {
+		var name string
+		var value float64
+		if _, err := fmt.Sscan(line, &name, &value); err == nil {
+			s[name] = value
 		}
 	}
-	return used
+	return s, nil
 }
 
 // sizeOfFiles ignores errors, because files come and go meanwhile.
@@ -66,19 +74,81 @@ func sizeOfFiles(dir string) (sum float64) {
 	return sum
 }
 
+// series names the values of a resource on one node in one third of the run (0 to 2).
+type series struct {
+	resource    string
+	node, third int
+}
+
+type usage map[series][]float64
+
+// watchUsage samples all nodes and prints a line each minute. In the end it checks the resources.
+func (r *run) watchUsage(ctx context.Context) error {
+	const samplesPerMinute = 12
+	file, err := os.Create(filepath.Join(r.dir, "samples.csv"))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(file, "second,node,resource,value")
+	used := usage{}
+	var spared sample
+	r.repeat(ctx, time.Minute/samplesPerMinute, func(i int) error {
+		elapsed := time.Since(r.began)
+		for _, n := range r.cluster.Nodes() {
+			s, err := takeSample(ctx, n)
+			if err != nil {
+				continue // the node is down or frozen
+			}
+			if n.Number == sparedNode {
+				spared = s
+			}
+			for _, resource := range resources {
+				at := series{resource.name, n.Number, int(3 * elapsed / r.length)}
+				used[at] = append(used[at], s[resource.name])
+				fmt.Fprintf(file, "%.0f,%d,%s,%.0f\n", elapsed.Seconds(), n.Number, resource.name, s[resource.name])
+			}
+		}
+		if (i+1)%samplesPerMinute == 0 {
+			log.Printf("minute %.0f: %d failures, %v; node %d: %v",
+				elapsed.Minutes(), r.failures.Load(), &r.counts, sparedNode, spared)
+		}
+		return nil
+	})
+	return errors.Join(used.check(os.Stdout), file.Close())
+}
+
+func (s sample) String() string {
+	return fmt.Sprintf("%.0f %% full, %.0f MiB resident, %.0f MiB on disk, %.0f goroutines",
+		100*s.fullness(), s[residentBytes]/(1<<20), s[diskBytes]/(1<<20), s[goroutines])
+}
+
 // check prints a table of the resources, and returns an error for each that has grown or was not measured.
 func (u usage) check(out io.Writer) (err error) {
-	fmt.Fprintf(out, "%-30s %12s %12s %12s\n", "the most that any node used", "second third", "last third", "allowed")
+	fmt.Fprintf(out, "%-30s %4s %12s %12s %12s\n", "median", "node", "second third", "last third", "allowed")
 	for _, r := range resources {
-		second := u[1][r.name]
-		last := u[2][r.name]
-		allowed := second + max(r.share*second, r.least)
-		fmt.Fprintf(out, "%-30s %12.0f %12.0f %12.0f\n", r.name, second, last, allowed)
-		if second == 0 || last == 0 {
-			err = errors.Join(err, fmt.Errorf("%s: no samples", r.name))
-		} else if last > allowed {
-			err = errors.Join(err, fmt.Errorf("%s: grown beyond the limit", r.name))
+		for node := 1; node <= nodes; node++ {
+			if !r.durable && node != sparedNode {
+				continue
+			}
+			second := median(u[series{r.name, node, 1}])
+			last := median(u[series{r.name, node, 2}])
+			allowed := second + max(r.share*second, r.least)
+			fmt.Fprintf(out, "%-30s %4d %12.0f %12.0f %12.0f\n", r.name, node, second, last, allowed)
+			if second == 0 || last == 0 {
+				err = errors.Join(err, fmt.Errorf("%s of node %d: no samples", r.name, node))
+			} else if last > allowed {
+				err = errors.Join(err, fmt.Errorf("%s of node %d: grown beyond the limit", r.name, node))
+			}
 		}
 	}
 	return err
+}
+
+// median sorts the values. It returns 0 if there are none.
+func median(values []float64) float64 {
+	if len(values) == 0 {
+		return 0
+	}
+	slices.Sort(values)
+	return values[len(values)/2]
 }

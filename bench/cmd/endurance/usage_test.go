@@ -7,19 +7,28 @@ import (
 )
 
 func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
-	for goroutines, want := range map[float64]string{
-		1100: "<nil>",
-		1101: "go_goroutines: grown beyond the limit",
-		0:    "go_goroutines: no samples",
+	for _, c := range []struct {
+		resource string
+		node     int
+		last     []float64
+		want     string
+	}{
+		{goroutines, sparedNode, []float64{1100, 9000, 1000}, "<nil>"},
+		{goroutines, sparedNode, []float64{1101}, "go_goroutines of node 3: grown beyond the limit"},
+		{goroutines, sparedNode, nil, "go_goroutines of node 3: no samples"},
+		{goroutines, 1, []float64{9000}, "<nil>"},
+		{diskBytes, 1, []float64{1 << 30}, "disk_bytes of node 1: grown beyond the limit"},
 	} {
-		used := usage{{}, {}, {}}
+		used := usage{}
 		for _, r := range resources {
-			used[1][r.name] = 1000
-			used[2][r.name] = 1000
+			for node := 1; node <= nodes; node++ {
+				used[series{r.name, node, 1}] = []float64{1000}
+				used[series{r.name, node, 2}] = []float64{1000}
+			}
 		}
-		used[2]["go_goroutines"] = goroutines
-		if got := fmt.Sprint(used.check(io.Discard)); got != want {
-			t.Errorf("%v goroutines: %s", goroutines, got)
+		used[series{c.resource, c.node, 2}] = c.last
+		if got := fmt.Sprint(used.check(io.Discard)); got != c.want {
+			t.Errorf("check with %s = %v on node %d returned %q, want %q", c.resource, c.last, c.node, got, c.want)
 		}
 	}
 }

@@ -73,8 +73,9 @@ func (n *namespaces) host(node int) string     { return n.address(10 + node) }
 func (n *namespaces) hardware(node int) string { return fmt.Sprintf("02:00:00:00:00:%02x", node) }
 
 // enter returns the command prefix that runs another command in the node's namespace.
+// Unlike ip netns exec, nsenter leaves the cgroups in /sys visible.
 func (n *namespaces) enter(node *Node) []string {
-	return []string{"ip", "netns", "exec", n.name(node.Number)}
+	return []string{"nsenter", "--net=/var/run/netns/" + n.name(node.Number)}
 }
 
 // prepare creates a node's namespace.

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+const (
+	// retryLimit also covers the two minutes after which asynq repeats a job whose reply was lost.
+	retryLimit      = 5 * time.Minute
+	printedFailures = 100
+)
+
+// run is the state that the workloads and the faults share.
+type run struct {
+	options
+	cluster *clustertest.Cluster
+	redis   *redis.Client
+	began   time.Time // when the nodes were full
+
+	counts   tally // of finished work
+	retries  tally // by their error
+	failures atomic.Int64
+}
+
+// check records a failure, unless err is nil. The run continues.
+func (r *run) check(err error) {
+	if err != nil && r.failures.Add(1) <= printedFailures {
+		log.Print("FAILURE: ", err)
+	}
+}
+
+// interval returns the time between two steps of a workload.
+func (r *run) interval() time.Duration { return time.Second / time.Duration(r.rate) }
+
+// repeat calls step at most once per interval until the time of the run is over, and records its
+// failures. It lets the last step finish.
+func (r *run) repeat(ctx context.Context, interval time.Duration, step func(i int) error) {
+	next := time.Now().Add(interval / 2)
+	for i := 0; next.Sub(r.began) < r.length && timeutil.Sleep(ctx, time.Until(next)); i++ {
+		next = time.Now().Add(interval)
+		r.check(step(i))
+		if time.Since(r.began) >= r.length {
+			return
+		}
+	}
+}
+
+// retry calls try until it succeeds, for up to retryLimit.
+func (r *run) retry(ctx context.Context, what string, try func() error) error {
+	for began := time.Now(); ; {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		r.retries.add(fmt.Sprintf("%s: %v", what, err), 1)
+		if time.Since(began) > retryLimit || !timeutil.Sleep(ctx, 500*time.Millisecond) {
+			return fmt.Errorf("%s, after %v: %w", what, time.Since(began).Round(time.Second), err)
+		}
+	}
+}
+
+// tally is a set of named counters. The zero value is ready, and safe for concurrent use.
+type tally struct {
+	mu     sync.Mutex
+	counts map[string]int // guarded by mu
+}
+
+func (t *tally) add(name string, n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.counts == nil {
+		t.counts = map[string]int{}
+	}
+	t.counts[name] += n
+}
+
+func (t *tally) String() string { return t.join(", ") }
+
+func (t *tally) join(separator string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(t.counts)) {
+		parts = append(parts, fmt.Sprint(t.counts[name], " ", name))
+	}
+	return strings.Join(parts, separator)
+}

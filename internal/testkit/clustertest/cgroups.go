@@ -1,0 +1,68 @@
+//go:build unix
+
+package clustertest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+)
+
+// Cgroups gives each process a new cgroup with a memory limit and without swap, as a container
+// does. It needs Linux and root.
+type Cgroups struct {
+	Prefix []string // for Options.Prefix
+
+	path   string // of each cgroup, without the process id
+	events string // the file that counts the kernel's kills
+}
+
+// NewCgroups prepares cgroups below the directory parent, or below the cgroup of this process if
+// parent is empty. The caller closes them after their processes have ended.
+func NewCgroups(parent string, bytes int) (*Cgroups, error) {
+	own, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return nil, err
+	}
+	v1 := regexp.MustCompile(`(?m)^\d+:memory:(.*)`).FindSubmatch(own)
+	v2 := regexp.MustCompile(`(?m)^0::(.*)`).FindSubmatch(own)
+	g := &Cgroups{}
+	var limit string
+	switch {
+	case v1 != nil:
+		parent = cmp.Or(parent, "/sys/fs/cgroup/memory"+string(v1[1]))
+		limit = "echo %d >memory.limit_in_bytes; echo 0 >memory.swappiness"
+		g.events = "memory.oom_control"
+	case v2 != nil:
+		parent = cmp.Or(parent, "/sys/fs/cgroup"+string(v2[1]))
+		limit = "echo %d >memory.max; test ! -e memory.swap.max || echo 0 >memory.swap.max"
+		g.events = "memory.events"
+		if err := os.WriteFile(parent+"/cgroup.subtree_control", []byte("+memory"), 0); err != nil {
+			return nil, fmt.Errorf("%w: cgroup v2 needs a parent without processes, "+
+				`such as ARGS="-cgroup /sys/fs/cgroup"`, err)
+		}
+	default:
+		return nil, errors.New("this machine has no cgroups for memory")
+	}
+	g.path = fmt.Sprintf("%s/vegadb-%d-", parent, os.Getpid())
+	script := `mkdir -p "$0$$"; (cd "$0$$"; ` + limit + `; echo $$ >cgroup.procs); exec "$@"`
+	g.Prefix = []string{"sh", "-ec", fmt.Sprintf(script, bytes), g.path}
+	return g, nil
+}
+
+// Close removes the cgroups. It returns an error if the kernel has killed a process in any of them.
+func (g *Cgroups) Close() error {
+	killed := regexp.MustCompile(`(?m)^oom_kill [1-9]`)
+	groups, err := filepath.Glob(g.path + "*")
+	for _, group := range groups {
+		events, readErr := os.ReadFile(filepath.Join(group, g.events))
+		if killed.Match(events) {
+			err = errors.Join(err, fmt.Errorf("the kernel killed a process in %s: out of memory", group))
+		}
+		err = errors.Join(err, readErr, os.Remove(group))
+	}
+	return err
+}
