@@ -20,6 +20,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 var older = flag.String("older", "", "a checkout of the previous release, with its three programs built in it")
@@ -30,11 +31,14 @@ func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
 	}
 	p := newPlayer(t)
 	p.startOlderRelease()
+	p.clone()
 	load := p.startLoad()
 
 	// The page's first commands take a backup with the old client, and then install the new release.
-	p.clone()
-	p.playSection("Rolling upgrade")
+	p.sh(operator, strings.Join(p.find("Rolling upgrade", "sh").Lines, "\n"))
+	p.upgradeTwoNodesAndRollBack(load)
+	p.sh(operator, p.upgradeCommands())
+	p.expectProgress("after the upgrade", load)
 	p.upgradeStandby()
 	acknowledged := load.stop()
 
@@ -42,8 +46,6 @@ func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
 	p.sh(operator, "vega-client cluster verify")
 	p.sh(operator, "vega-client cluster users | grep added")
 	p.expectOrders("the cluster", "10.0.0.1", acknowledged)
-
-	p.sh(operator, "vega-client ft.create orders prefix 1 shop:order: schema number numeric")
 	p.expectIndex("the cluster", "10.0.0.2")
 
 	p.sh(operator, "sleep 3; vega-client backup verify /backups/archive")
@@ -70,7 +72,7 @@ func (p *player) playSection(heading string) {
 }
 
 // startOlderRelease starts a cluster of the previous release, with users, data in four partitions,
-// an archive and a standby.
+// a search index, an archive and a standby.
 func (p *player) startOlderRelease() {
 	for _, name := range []string{"Makefile", "packaging", "vega-server", "vega-client", "vega-router"} {
 		p.link(name, filepath.Join(*older, name))
@@ -90,24 +92,77 @@ func (p *player) startOlderRelease() {
 		p.sh(operator, "vega-client cluster split "+partition+" --force --wait")
 	}
 	p.sh(operator, "seq 20000 | vega-client load - --prefix key-")
+	p.sh(operator, "vega-client ft.create orders prefix 1 shop:order: schema number numeric")
 	p.sh(operator, "vega-client acl setuser added on nopass +ping")
 	p.sh(operator, "vega-client cluster settings archive /backups/archive")
 	p.startOther("standby", "10.1.0.2")
 	p.startFollower()
 	p.t.Cleanup(func() { p.stopFollower(home) })
+	p.logStatus("before the upgrade")
+}
+
+// upgradeCommands returns the page's loop over the nodes, which ends with a comparison of the replicas.
+func (p *player) upgradeCommands() string {
+	for _, b := range p.blocks {
+		if b.Heading == "Rolling upgrade" && strings.HasPrefix(b.Lines[0], "for host in") {
+			return strings.Join(b.Lines, "\n")
+		}
+	}
+	p.t.Fatal("the page has no loop that upgrades the nodes")
+	return ""
+}
+
+// upgradeCommandsFor is upgradeCommands for other hosts.
+func (p *player) upgradeCommandsFor(hosts string) string {
+	_, body, _ := strings.Cut(p.upgradeCommands(), "\n")
+	return "for host in " + hosts + "; do\n" + body
+}
+
+// upgradeTwoNodesAndRollBack makes the old release start from the logs and snapshots of the new one.
+func (p *player) upgradeTwoNodesAndRollBack(load *orderLoad) {
+	commands := p.upgradeCommandsFor("db1 db2")
+	p.sh(operator, commands)
+	p.sh(operator, "vega-client --addr 10.0.0.1:8342 save")
+	p.expectProgress("with two new nodes", load)
+
+	p.sh(operator, strings.NewReplacer(
+		"/usr/local/bin/vega-server", "old-release/vega-server",
+		"/usr/local/lib/systemd/system/", "old-release/",
+	).Replace(commands))
+	for _, machine := range []string{"db1", "db2"} {
+		p.sh(machine, "cmp /usr/local/bin/vega-server ../../"+operator+"/home/old-release/vega-server")
+	}
+	p.expectProgress("after the rollback", load)
+}
+
+// expectProgress waits for new orders, and checks that a search at each node finds all acknowledged ones.
+func (p *player) expectProgress(when string, load *orderLoad) {
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
+	defer cancel()
+	want := load.count() + 100
+	p.w.must(clustertest.Poll(ctx, func() error {
+		if got := load.count(); got < want {
+			return fmt.Errorf("%s, %d orders are acknowledged, want %d", when, got, want)
+		}
+		return nil
+	}))
+	for _, address := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+		if got := p.countIndexed(address); got < int64(want) {
+			p.t.Errorf("%s, a search at %s finds %d orders, want at least %d", when, address, got, want)
+		}
+	}
+	p.logStatus(when)
+}
+
+func (p *player) logStatus(when string) {
 	status, err := p.run(operator, "vega-client cluster status --wait")
 	p.w.must(err)
-	p.t.Logf("before the upgrade:\n%s", status)
+	p.t.Logf("%s:\n%s", when, status)
 }
 
 // upgradeStandby repeats the page's loop for the standby, and restarts its follower.
 func (p *player) upgradeStandby() {
-	var loop string
-	for _, b := range p.blocks {
-		if b.Heading == "Rolling upgrade" && strings.HasPrefix(b.Lines[0], "for host in") {
-			loop = "for host in standby; do\n" + strings.Join(b.Lines[1:], "\n")
-		}
-	}
+	loop := p.upgradeCommandsFor("standby")
 	loop = strings.TrimSuffix(loop, "\nvega-client cluster verify") // this standby is a single node
 	p.sh(operator, "(export VEGA_ADDR=10.1.0.2:8342\n"+loop+")")
 	p.sh(operator, "kill $(cat follow.pid)")
@@ -165,7 +220,7 @@ func (p *player) startLoad() *orderLoad {
 		l.done.Go(func() {
 			for ctx.Err() == nil {
 				l.order(c)
-				time.Sleep(5 * time.Millisecond) // leaves processor time for the five servers
+				time.Sleep(20 * time.Millisecond) // leaves processor time for the five servers
 			}
 		})
 	}
@@ -190,6 +245,13 @@ func (l *orderLoad) order(c *redis.Client) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acknowledged = append(l.acknowledged, number)
+}
+
+// count returns the number of acknowledged orders.
+func (l *orderLoad) count() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.acknowledged)
 }
 
 // stop ends the load, and returns the numbers of the acknowledged orders.
@@ -241,8 +303,15 @@ func (p *player) expectIndex(name, address string) {
 	c := p.connect(address, "ops")
 	want, err := c.LLen(ctx, "shop:orders").Result()
 	p.w.must(err)
-	got, err := c.Do(ctx, "FT.SEARCH", "orders", "@number:[1 +inf]", "LIMIT", 0, 0).Int64Slice()
-	if err != nil || got[0] != want {
-		p.t.Errorf("FT.SEARCH at %s = %v, %v, want %d orders", name, got, err, want)
+	if got := p.countIndexed(address); got != want {
+		p.t.Errorf("a search at %s finds %d orders, want %d", name, got, want)
 	}
+}
+
+// countIndexed returns the number of orders that a search finds. It waits for an unfinished index.
+func (p *player) countIndexed(address string) int64 {
+	reply, err := p.connect(address, "ops").
+		Do(p.t.Context(), "FT.SEARCH", "orders", "@number:[1 +inf]", "LIMIT", 0, 0, "TIMEOUT", 50_000).Int64Slice()
+	p.w.must(err)
+	return reply[0]
 }
