@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -53,7 +54,7 @@ func write(ctx context.Context, c redis.Scripter, number, version int) *redis.Cm
 
 // fill creates the index, and adds documents until the nodes are nearly full.
 func (d *documents) fill(ctx context.Context) error {
-	const batch = 25 * groupSize
+	const batch = 10 * groupSize
 	err := d.redis.Do(ctx, "FT.CREATE", "docs", "PREFIX", 1, "doc:",
 		"SCHEMA", "number", "NUMERIC", "SORTABLE", "title", "TEXT").Err()
 	for full := false; err == nil && !full; {
@@ -137,28 +138,32 @@ func (d *documents) search(ctx context.Context, group int) error {
 
 // checkAll reads every document, and searches for it. Call it when the writers have stopped.
 func (d *documents) checkAll(ctx context.Context) error {
+	readers, ctx := errgroup.WithContext(ctx)
+	readers.SetLimit(8)
 	for group := range len(d.versions) / groupSize {
-		var replies [groupSize]*redis.SliceCmd
-		err := d.retry(ctx, "read", func() error {
-			pipe := d.redis.Pipeline()
-			for i := range replies {
-				replies[i] = pipe.HMGet(ctx, key(group*groupSize+i), "version", "body")
-			}
-			_, err := pipe.Exec(ctx)
-			return err
-		})
-		if err != nil {
-			return err
+		readers.Go(func() error { return d.checkGroup(ctx, group) })
+	}
+	return readers.Wait()
+}
+
+func (d *documents) checkGroup(ctx context.Context, group int) error {
+	var replies [groupSize]*redis.SliceCmd
+	err := d.retry(ctx, "read", func() error {
+		pipe := d.redis.Pipeline()
+		for i := range replies {
+			replies[i] = pipe.HMGet(ctx, key(group*groupSize+i), "version", "body")
 		}
-		for i, reply := range replies {
-			number := group*groupSize + i
-			if got, want := reply.Val(), d.versions[number]; got[1] != string(body(number, want)) {
-				d.check(fmt.Errorf("%s has version %v, and not the body of version %d", key(number), got[0], want))
-			}
-		}
-		if err := d.search(ctx, group); err != nil {
-			return err
+		_, err := pipe.Exec(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for i, reply := range replies {
+		number := group*groupSize + i
+		if got, want := reply.Val(), d.versions[number]; got[1] != string(body(number, want)) {
+			d.check(fmt.Errorf("%s has version %v, and not the body of version %d", key(number), got[0], want))
 		}
 	}
-	return nil
+	return d.search(ctx, group)
 }

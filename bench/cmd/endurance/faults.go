@@ -34,7 +34,9 @@ func (r *run) injectFaults(ctx context.Context) {
 		{Name: "drain", For: lasting, Inject: drain},
 	}
 	r.repeat(ctx, r.faultEvery, func(i int) error {
-		nemesis := clustertest.Nemesis{Seed: r.seed + uint64(i), Faults: faults[i%len(faults):][:1], Count: 1}
+		seed := r.seed + uint64(i)
+		next := faults[seed%uint64(len(faults))]
+		nemesis := clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: 1}
 		_, err := nemesis.Run(ctx, r.cluster)
 		r.counts.add("faults", 1)
 		if errors.Is(err, context.DeadlineExceeded) {

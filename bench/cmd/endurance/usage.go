@@ -126,13 +126,15 @@ func (s sample) String() string {
 func (u usage) check(out io.Writer) (err error) {
 	fmt.Fprintf(out, "%-30s %4s %12s %12s %12s\n", "median", "node", "second third", "last third", "allowed")
 	for _, r := range resources {
+		// The baseline is never below the spared node's, because a restart postpones snapshots.
+		baseline := median(u[series{r.name, sparedNode, 1}])
 		for node := 1; node <= nodes; node++ {
 			if !r.durable && node != sparedNode {
 				continue
 			}
 			second := median(u[series{r.name, node, 1}])
 			last := median(u[series{r.name, node, 2}])
-			allowed := second + max(r.share*second, r.least)
+			allowed := max(second, baseline) + max(r.share*baseline, r.least)
 			fmt.Fprintf(out, "%-30s %4d %12.0f %12.0f %12.0f\n", r.name, node, second, last, allowed)
 			if second == 0 || last == 0 {
 				err = errors.Join(err, fmt.Errorf("%s of node %d: no samples", r.name, node))
