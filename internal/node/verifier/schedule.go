@@ -10,8 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// retryAfter is the time after which a comparison is repeated if a replica was not checked.
-const retryAfter = 5 * time.Minute
+// A comparison that has missed a replica is repeated, with a backoff between these limits. The
+// first retry is early because the round after an upgrade often finds the last node still starting.
+const (
+	minBackoff = 30 * time.Second
+	maxBackoff = 5 * time.Minute
+)
 
 // NewRound returns the command that starts a round at the time now, in unix ms.
 func NewRound(view *meta.State, now int64) meta.Op {
@@ -85,7 +89,9 @@ func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 		m := view.Member(r.Node)
 		return m == nil || !m.Up()
 	})
-	return scheduled && !anyDown && elapsed(v.TimeMs, now) >= retryAfter
+	// Waiting for as long as the round has lasted doubles the backoff each time.
+	backoff := min(max(elapsed(view.VerifyStartedMs, v.TimeMs), minBackoff), maxBackoff)
+	return scheduled && !anyDown && elapsed(v.TimeMs, now) >= backoff
 }
 
 // intervalOf returns the setting verify-interval. on is false if it is "off".

@@ -67,8 +67,14 @@ func TestRound_StartsAfterAnUpgradeAndOnTheSchedule(t *testing.T) {
 
 func TestNextPartition_IsTheOneThatHasWaitedLongest(t *testing.T) {
 	const none = -1
-	later := start + retryAfter.Milliseconds()
+	later := start + minBackoff.Milliseconds()
 	skip := func(s *meta.State) { s.Placements[1].Verification.Hashes = []meta.ReplicaHash{{Skipped: "down"}} }
+	skipAfter := func(ms int64) func(*meta.State) {
+		return func(s *meta.State) {
+			skip(s)
+			s.VerifyStartedMs -= ms
+		}
+	}
 	for _, c := range []struct {
 		name   string
 		change func(*meta.State)
@@ -88,6 +94,9 @@ func TestNextPartition_IsTheOneThatHasWaitedLongest(t *testing.T) {
 		{"a suspect has left", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{7} }, start, 1},
 		{"just skipped", skip, later - 1, none},
 		{"skipped a while ago", skip, later, 1},
+		{"skipped again, within the backoff", skipAfter(60_000), start + 59_999, none},
+		{"skipped again, after the backoff", skipAfter(60_000), start + 60_000, 1},
+		{"skipped for hours", skipAfter(day / 2), start + maxBackoff.Milliseconds(), 1},
 		{"skipped, and still down", func(s *meta.State) { skip(s); s.Members[1].DownSinceMs = start }, later, none},
 		{"skipped, and turned off", func(s *meta.State) { skip(s); turnOff(s) }, later, none},
 	} {
