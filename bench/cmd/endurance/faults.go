@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// sparedNode is the last node. It is never restarted, because that would hide a leak.
+// sparedNode is the last node. It is never restarted or drained, because that would hide a leak.
 const sparedNode = nodes
 
 func restartable(_ context.Context, c *clustertest.Cluster, rng *rand.Rand) (*clustertest.Node, error) {
@@ -94,9 +94,9 @@ func (r *run) compareReplicas(ctx context.Context) error {
 	})
 }
 
-// drain takes the leaders from a node. With three nodes, its replicas have nowhere to go.
+// drain makes a node drop its replicas. Afterwards it copies them again from the leaders.
 func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
-	id, err := c.Node(1 + rng.IntN(nodes)).ID()
+	id, err := c.Node(1 + rng.IntN(sparedNode-1)).ID()
 	if err != nil {
 		return nil, err
 	}
