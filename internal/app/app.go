@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
+	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server"
@@ -168,6 +169,7 @@ func (n *Node) open() error {
 		SettingsChanged: n.cfg.OnSettings,
 		RewriteSettings: n.cfg.OnRewrite,
 		Facts:           facts,
+		CollectSlow:     n.collectSlow,
 		WriteRDB:        n.writeRDB,
 		Traces:          n.traces,
 		TraceEvery:      n.cfg.TraceEvery,
@@ -242,6 +244,10 @@ func (n *Node) load(ctx context.Context) {
 	}
 	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
 		"took", time.Since(began).Round(time.Millisecond))
+	if !n.cfg.simulated() {
+		front := status.FrontEnd{Paused: n.server.Paused, BufferRefusals: &n.server.BufferRefusals}
+		n.watchers.Go(func() { n.node.Status().WatchWrites(ctx, front, n.logger) })
+	}
 	n.servesPeers.Store(true)
 	n.loadErr = n.awaitUsers(ctx)
 	if n.loadErr != nil {

@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"net/netip"
@@ -22,7 +23,7 @@ import (
 func (n *Node) newConsole() *console.Console {
 	o := console.Options{
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
-		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowLog.Commands, Logger: n.logger,
+		Backup: n.backup, HotKeys: n.server.HotKeys, SlowRequests: n.server.SlowRequests, Logger: n.logger,
 		AskPeers: n.askPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
 		ScanMemory: n.scanMemory,
 	}
@@ -51,7 +52,7 @@ func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, e
 	return map[string]any{"changes": history.Changes, "notes": history.Notes()}, nil
 }
 
-// askPeers returns the replies of the other nodes' consoles, by node id.
+// askPeers returns the other nodes' replies to peers.CallReport, by node id.
 func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
 	replies := map[string][]byte{}
 	if !n.users.Known() {
@@ -69,6 +70,9 @@ func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
 func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 	select {
 	case <-n.ready: // the peer port opens before the console exists
+		if string(request) == askForSlow {
+			return json.Marshal(n.ownSlowRequests())
+		}
 		if n.console != nil {
 			return n.console.Report(request)
 		}

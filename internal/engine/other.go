@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -35,10 +36,12 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	slot := c.plan.Slot
 	later.Step = taskStep{c}
 	c.engine.Background.Go(func() {
+		began := time.Now()
 		if err := rest(later); err != nil {
 			later.W.Buf = nil
 			later.Err = dataset.ClientError(err, slot)
 		}
+		later.Runs = request.Runs{Count: 1, Time: time.Since(began)}
 		later.Charge(c.client)
 		later.Done()
 	})

@@ -1,6 +1,8 @@
 package request
 
 import (
+	"time"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -22,6 +24,8 @@ type Reply struct {
 	// Head is the header of a native reply, without ID and epoch. Only Version is set for RESP: the
 	// highest version that the request has written.
 	Head wire.Response
+	// Script is the digest of the last script that the request has sent as source, for the slow log.
+	Script string
 
 	// The other fields are for a deferred reply.
 
@@ -35,10 +39,18 @@ type Reply struct {
 	Memory int
 	// Waited is set if the request has waited for keys. That time is not part of its latency.
 	Waited bool
+	// Runs is zero if another node has executed the request.
+	Runs Runs
 	// Charged is the part of W that ChargeOutput has charged.
 	Charged int
 	// Owner is set by Client.Defer.
 	Owner interface{ Deliver() }
+}
+
+// Runs tells the slow log how a request was executed. For the rest of its duration, the request has waited.
+type Runs struct {
+	Count int           // above 1 if it had to run again, for example after a conflict
+	Time  time.Duration // of all runs together; steps that are always short are not measured
 }
 
 // Step is the part of a pending request that runs on the connection's goroutine.

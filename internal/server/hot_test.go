@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
@@ -51,7 +50,7 @@ func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 	c := h.Connect()
 	slowKept := h.Server.Live.Current().SlowKept
 	for i := range slowKept + 5 {
-		h.Server.NoteSlow(c.Session, fmt.Sprint("command", i), nil, metrics.ShortKey{}, time.Second)
+		noteSlow(c, fmt.Sprint("command", i), time.Second)
 	}
 	kept := h.Server.SlowLog.Commands()
 	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) ||

@@ -11,8 +11,11 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -75,8 +78,8 @@ func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{})
 			c := h.Connect()
-			h.Server.NoteSlow(c.Session, "get set", nil, metrics.ShortKey{}, 150*time.Millisecond)
-			h.Server.NoteSlow(c.Session, "keys", nil, metrics.ShortKey{}, 200*time.Millisecond)
+			noteSlow(c, "get set", 150*time.Millisecond)
+			noteSlow(c, "keys", 200*time.Millisecond)
 			test(c)
 		})
 	}
@@ -180,8 +183,68 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 		!strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
 		t.Errorf("the log has %s, want a slow mget of client 1 without its arguments", line)
 	}
-	h.Server.NoteSlow(c.Session, "get", nil, metrics.ShortKey{}, time.Second)
+	noteSlow(c, "get", time.Second)
 	if lines := strings.Count(log.String(), "\n"); lines != 1 {
 		t.Errorf("%d lines within a second", lines)
 	}
+}
+
+func noteSlow(c *harness.Conn, name string, took time.Duration) {
+	c.Session.Shared.NoteSlow(c.Session, new(session.Subject).Describe(name), took, request.Runs{})
+}
+
+func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
+	const source = "return'secret'"
+	digest := script.Digest(source)
+	long := strings.Repeat("k", 128)
+	for input, want := range map[string]string{
+		"MSET a secret b secret a secret":         "mset a b",
+		"EVALSHA " + digest + " 2 a b secret":     "evalsha " + digest + " a b",
+		`EVAL "` + source + `" 1 a secret`:        "eval " + digest + " a",
+		"FCALL report 1 a secret":                 "fcall report a",
+		"MULTI\r\nSET a secret\r\nINCR b\r\nEXEC": "exec a b",
+		"SELECT 3\r\nGET a\r\nGET b\r\nHGETALL c": "get hgetall a c ... (more keys)",
+		"DEL " + long + "1 " + long + "2":         "del " + long + "... ... (more keys)",
+		"MIGRATE host 1 a 0 1 AUTH secret":        "migrate a",
+	} {
+		h := harness.New(t, harness.Options{})
+		c := h.Connect()
+		c.Want(digest, `SCRIPT LOAD "`+source+`"`)
+		h.Server.SlowLog.Reset()
+		c.Session.Meter.Batch.Began = time.Now().Add(-time.Hour)
+		c.Session.FrontEnd.Consume([]byte(input + "\r\n"))
+		c.Session.Meter.EndBatch()
+		c.Receive()
+
+		got := ""
+		for _, entry := range h.Server.SlowLog.Commands() {
+			got += strings.Join(entry.Words(), " ") + "\n"
+		}
+		if !strings.Contains(got, want+"\n") || strings.Contains(got, "secret") {
+			t.Errorf("after %q, the slow log has %q, want %q", input, got, want)
+		}
+	}
+}
+
+func TestSlowLog_ShowsAUserOnlyItsKeys(t *testing.T) {
+	c := harness.New(t, harness.Options{}).Connect()
+	startsLikePublic := strings.Repeat("x", 128-len(":public")) + ":public:hidden"
+	c.Session.Meter.Batch.Began = time.Now().Add(-time.Hour)
+	c.Session.FrontEnd.Consume([]byte(resptest.Inline("MGET hidden a:public " + startsLikePublic)))
+	c.Session.Meter.EndBatch()
+	c.Receive()
+	c.DoAll("ACL SETUSER u on nopass ~*:public +slowlog", "AUTH u any")
+	got := c.Do("SLOWLOG GET")
+	if !strings.Contains(got, "a:public") || strings.Contains(got, "hidden") || strings.Contains(got, "xxx") {
+		t.Errorf("SLOWLOG GET = %q, want only the key a:public", got)
+	}
+}
+
+// redis-cli --hotkeys prints this error.
+func TestObjectFreq_PointsToHotKeys(t *testing.T) {
+	const advice = "HOTKEYS START METRICS 2 CPU NET"
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Want("+OK", "SET k v")
+	c.Want(resptest.Contains(advice), "OBJECT FREQ k")
+	c.Want("+OK", advice)
 }

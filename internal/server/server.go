@@ -234,3 +234,6 @@ func (h engineHost) Publish(
 		h.Logger.Warn("a message of a script did not reach all nodes", "error", err)
 	}
 }
+
+// Paused reports whether CLIENT PAUSE is in effect.
+func (s *Server) Paused() bool { return s.redis.Paused() }

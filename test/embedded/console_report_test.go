@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -120,11 +121,13 @@ func TestConsole_OnlyAdministratorsSeeWhoHasSentACommand(t *testing.T) {
 
 // slowKeys returns the keys of the slow commands with a name, the newest first.
 func (b *browser) slowKeys(command string) (keys []string) {
-	for _, r := range until(b, "/console/activity", func(map[string]console.Report) bool { return true }) {
-		for _, c := range r.Slow {
-			if c.Command == command {
-				keys = append(keys, c.KeyName)
-			}
+	for _, r := range until(b, "/console/slow", func(wire.SlowRequests) bool { return true }).Requests {
+		names := ""
+		for _, key := range r.Keys {
+			names += key.Name
+		}
+		if r.Command == command {
+			keys = append(keys, names)
 		}
 	}
 	return keys
@@ -136,7 +139,7 @@ func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
 	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann", ReadTimeout: -1})
 	defer port.Close()
 	const script = "for i = 1, tonumber(ARGV[1]) do end"
-	long := "shop:" + strings.Repeat("x", 100)
+	long := "shop:" + strings.Repeat("x", 200)
 	steps := 1 << 20
 	for i, keys := range [][]string{{long}, {"secret"}, nil} {
 		for ; len(b.slowKeys("eval")) == i; steps += steps / 4 {
@@ -146,8 +149,8 @@ func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
 		}
 	}
 	b.run(fmt.Sprintf("EVAL %q 1 own %d", script, steps))
-	cut := long[:63] + "…"
-	for user, want := range map[string][]string{"ann": {"", "secret", cut}, "shop": {"", "", cut}} {
+	cut := long[:128] + "…"
+	for user, want := range map[string][]string{"ann": {"", "secret", cut}, "shop": {"", "", cut}, "rea": nil} {
 		if keys := b.as(user).slowKeys("eval"); !slices.Equal(keys, want) {
 			t.Errorf("%s sees %q, want %q", user, keys, want)
 		}

@@ -66,6 +66,33 @@ func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
 	}
 }
 
+func TestGuides_TroubleshootingWorksOnANodeAndOnACluster(t *testing.T) {
+	t.Parallel()
+	const setup = `
+vega-client cluster status --wait
+vega-client set price 10
+vega-client set price 12
+until vega-client history price --at 1s | grep -q 12; do sleep 0.1; done`
+	for name, flags := range map[string]string{"node": "", "cluster": "--dev 3 --partitions 4"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			commands := []markdown.Command{
+				{Text: `mkdir bin; ln -s "$CLIENT" bin/vega-client; PATH=$PWD/bin:$PATH`},
+				{Text: "./vega-server " + flags + setup},
+			}
+			for _, block := range markdown.Read(t, "../../docs/troubleshooting.md") {
+				if block.Language == "sh" {
+					commands = append(commands, block.Commands()...)
+				}
+			}
+			if len(commands) == 2 {
+				t.Fatal("the page has no commands")
+			}
+			runInOneShell(t, commands)
+		})
+	}
+}
+
 func TestGuides_GoExamplesAreRealTests(t *testing.T) {
 	tests, err := os.ReadFile("../../vegadbtest/guide_test.go")
 	if err != nil {
@@ -139,6 +166,8 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	}
 	script += "stop_server\n"
 	hundreds := reservePorts(t)
+	server := clustertest.Server(t) // building the programs must not count for the timeout
+	client := clustertest.Client(t)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -146,7 +175,7 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	shell.Dir = t.TempDir()
 	shell.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + shell.Dir, "TMPDIR=" + shell.Dir,
-		"SERVER=" + clustertest.Server(t), "CLIENT=" + clustertest.Client(t),
+		"SERVER=" + server, "CLIENT=" + client,
 		"VEGA_ADDR=127.0.0.1:" + hundreds + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + hundreds + "43",
 		"VEGA_PROXY_TIMEOUT=1m", "VEGA_TIMEOUT=1m", "VEGA_SHUTDOWN_TIMEOUT=1m", // the machine may be busy
 	}

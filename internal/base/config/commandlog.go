@@ -22,7 +22,7 @@ func commandLogSettings(c *Server) []*Setting {
 			Example: "10000", Runtime: true,
 			Help: "microseconds from which on a command is in SLOWLOG; -1 for never",
 			Detail: "From the default on, the commands of a pipeline are timed together, and their " +
-				"arguments are not remembered. With less, each command is timed, which costs about 0.1 µs.",
+				"values are not remembered. With less, each command is timed, which costs about 0.1 µs.",
 			value: intValue(&c.SlowAfter, -1, 1<<40),
 		},
 		{

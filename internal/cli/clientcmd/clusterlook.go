@@ -2,6 +2,7 @@ package clientcmd
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -9,8 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -32,18 +35,15 @@ that did so most often, each with a hash tag that would keep its keys in one par
 
 With --wait, the command waits until the cluster is healthy, and no node is building a search
 index that another node has. With --check, the exit code is 10 unless it is healthy, and
-also if undo, the archive or the standby cannot be used.`,
+also if a node refuses writes, or if undo, the archive or the standby cannot be used.`,
 		Example: `  vega-client cluster status
   vega-client cluster status --check || alert
   vega-client cluster status --wait --within 5m      before you restart the next node
   vega-client --json cluster status | jq '.nodes[].state'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !wait.on {
-				v, err := a.clusterStatus(cmd.Context())
-				if err == nil {
-					err = a.printStatus(v)
-				}
-				if err == nil && check && !new(status.Judge(v.Status)).Passes() {
+				h, err := a.showStatus(cmd.Context())
+				if err == nil && check && !h.Passes() {
 					err = &silentError{exitNotYet}
 				}
 				return err
@@ -60,13 +60,50 @@ also if undo, the archive or the standby cannot be used.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is healthy and its safety nets work")
+	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is healthy and has no problems")
 	wait.bind(cmd, "wait until the cluster is healthy")
 	return cmd
 }
 
+// judgedStatus is the output of cluster status --json.
+type judgedStatus struct {
+	*wire.ClusterStatus          // nil for an in-memory node
+	Verdict             string   `json:"verdict"`
+	Problems            []string `json:"problems"` // all that make --check fail
+}
+
+func newJudgedStatus(st *wire.ClusterStatus, h status.Health) judgedStatus {
+	problems := []string{}
+	for _, reason := range h.Reasons {
+		problems = append(problems, reason.Text)
+	}
+	return judgedStatus{st, h.Verdict.String(), append(problems, h.Problems...)}
+}
+
+// showStatus requests the status, and prints it. An in-memory node has none, so its statistics are used instead.
+func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
+	v, refusal := a.clusterStatus(ctx)
+	if refusal == nil {
+		return status.Judge(v.Status), a.printStatus(v)
+	}
+	if !errors.Is(refusal, client.ErrUnsupported) {
+		return h, refusal
+	}
+	db, err := a.db(ctx)
+	if err != nil {
+		return h, err
+	}
+	var facts stats.Facts
+	text, err := db.Stats(ctx)
+	if err != nil || json.Unmarshal(text, &facts) != nil || facts.Node.Durability != "in-memory" {
+		return h, refusal
+	}
+	h = status.JudgeInMemory(facts.RefusesWrites)
+	return h, a.printEither("the in-memory node is "+h.Line()+"\n", newJudgedStatus(nil, h))
+}
+
 func (a *app) printStatus(v *view) error {
-	return a.printEither(statusText(v, a.layout(), a.Now()), v.Status)
+	return a.printEither(statusText(v, a.layout(), a.Now()), newJudgedStatus(v.Status, status.Judge(v.Status)))
 }
 
 // statusText returns the whole status as text.

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,8 +33,10 @@ type Health struct {
 	// Indexing is set if the next restart should wait for a search index: see View.AwaitedIndex.
 	Indexing bool
 	Reasons  []Reason
-	// Problems name the means of recovery (undo, archive, standby) that cannot be used. They do not change the
-	// verdict, because a rolling restart must not wait for an object store.
+	// RefusesWrites is set if one of the Problems is that a node refuses writes.
+	RefusesWrites bool
+	// Problems name the nodes that refuse writes, and the means of recovery (undo, archive, standby) that cannot be
+	// used. They do not change the verdict, because a rolling restart must not wait for memory or an object store.
 	Problems []string
 	Notes    []string
 }
@@ -52,6 +55,9 @@ func (h *Health) because(v Verdict, format string, args ...any) {
 // Caveat returns the words that must follow the verdict, or "". Without them, "healthy" promises that
 // the loss of any one node loses no acknowledged write, and that the other nodes keep serving.
 func (h *Health) Caveat() string {
+	if h.Verdict == Healthy && h.RefusesWrites {
+		return ", but refuses writes"
+	}
 	if h.Verdict == Healthy && h.Fragile {
 		return ", but cannot survive the loss of a node"
 	}
@@ -100,6 +106,7 @@ func Judge(st *wire.ClusterStatus) Health {
 	if h.Verdict == Healthy && v.lacksVoters(st.Meta.Voters, safeVoters) {
 		h.because(Degraded, "the meta group has fewer live voters than wanted")
 	}
+	h.judgeWrites(st)
 	h.judgeSafetyNets(st)
 	h.notePlacement(v)
 	h.noteSplits(v)
@@ -109,6 +116,35 @@ func Judge(st *wire.ClusterStatus) Health {
 
 // Passes reports whether nothing needs a person: the cluster is healthy, and has no Problems.
 func (h *Health) Passes() bool { return h.Verdict == Healthy && len(h.Problems) == 0 }
+
+// JudgeInMemory evaluates a node without a disk, which has no ClusterStatus, by stats.Facts.RefusesWrites.
+func JudgeInMemory(causes map[string]string) (h Health) {
+	h.addRefusals("the node", causes)
+	return h
+}
+
+// judgeWrites names the nodes that refuse writes. It leaves out what other lines explain better.
+func (h *Health) judgeWrites(st *wire.ClusterStatus) {
+	isFull := func(n wire.NodeStatus) bool { return n.RefusesWrites[wire.CauseMemory] != "" }
+	namesFullNode := slices.ContainsFunc(st.Nodes, isFull) // a node of 0.2.0 does not report itself
+	for _, n := range st.Nodes {
+		causes := maps.Clone(n.RefusesWrites)
+		if namesFullNode {
+			delete(causes, wire.CausePeerMemory)
+		}
+		if h.Verdict != Healthy {
+			delete(causes, wire.CauseQuorum)
+		}
+		h.addRefusals("node "+n.Name, causes)
+	}
+}
+
+func (h *Health) addRefusals(node string, causes map[string]string) {
+	for _, cause := range slices.Sorted(maps.Keys(causes)) {
+		h.RefusesWrites = true
+		h.Problems = append(h.Problems, node+" refuses writes, because "+causes[cause])
+	}
+}
 
 func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 	add := func(net, problem string) {

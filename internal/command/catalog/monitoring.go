@@ -33,7 +33,7 @@ func monitoringCommands() []*command.Spec {
 					Name:       "get",
 					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
 					Access:  command.AccessInspect,
-					Summary: "Returns the last slow commands; by default, without their arguments.",
+					Summary: "Returns the last slow commands; by default, with scripts and keys but no values.",
 					Tips:    "request_policy:all_nodes nondeterministic_output",
 				},
 				{

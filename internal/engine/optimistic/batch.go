@@ -82,6 +82,7 @@ type batchState struct {
 	running      int           // the index of the running job in taken
 	jobBegan     time.Time     // when that job began
 	waitedBefore time.Duration // remote.View.Waited at that time; only a clusterSource waits for other nodes
+	jobEnded     time.Time     // when the last job has ended its run
 
 	jobs     []*job          // the jobs of the last attempt, which share its commit
 	outcomes []commitOutcome // one for each entry of that commit
@@ -276,7 +277,7 @@ func (b *batch) attempt() (n int, again bool) {
 	}
 	for ; n < min(b.maxJobs, len(b.taken)); n++ {
 		j := b.taken[n]
-		if n > 0 && (time.Since(began) > limit || !b.mayShareCommit(n)) {
+		if n > 0 && (b.jobEnded.Sub(began) > limit || !b.mayShareCommit(n)) {
 			break
 		}
 		if j.outcome != outcomeOpen {
@@ -361,6 +362,10 @@ func (b *batch) runJob(j *job) error {
 	writes := ws.writes
 	messages := len(ws.messages)
 	err := j.run(b)
+	ran := time.Since(b.jobBegan)
+	b.jobEnded = b.jobBegan.Add(ran)
+	j.runs.Count++
+	j.runs.Time += ran - (b.cluster.Waited - b.waitedBefore)
 	b.sample.End(b.runner.Dataset, &j.request.Request)
 	if ws.abortErr == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
 		return cmp.Or(b.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded) // either error drops its writes

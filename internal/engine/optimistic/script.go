@@ -85,6 +85,9 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 			return err
 		}
 	}
+	if cmd.Spec.Has(command.ScriptBySource) {
+		ws.job.statistics.script = s.Digest()
+	}
 	outerDatabase := ws.Database
 	ws.Database = db
 	ws.inScript = true

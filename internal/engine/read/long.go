@@ -118,6 +118,7 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 	l.bundled = r.IsBundle()
 	l.service.Background.Go(func() {
 		l.runCommands(r)
+		out.Runs.Time += time.Since(l.began)
 		l.release()
 		l.reportMisses()
 		if l.stopped {
@@ -163,7 +164,9 @@ func (x *executor) MayContinue(steps int) bool {
 		if l.stepsLeft <= 0 {
 			l.semaphore = x.service.longStepSemaphore
 		}
+		queued := time.Now()
 		l.semaphore <- struct{}{}
+		l.out.Runs.Time -= time.Since(queued)
 	}
 	return true
 }

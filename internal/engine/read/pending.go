@@ -56,6 +56,7 @@ func (rd *pendingRead) postpone(r *request.Request) {
 	rd.ownW = later.W
 	later.Step = rd
 	later.InOrder = true
+	later.Runs.Count = 1
 	rd.await(rd.barriers, later)
 }
 

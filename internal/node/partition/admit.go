@@ -88,6 +88,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 	if message != nil {
 		writes = message.writes
 	}
+	defer func() { p.noteOutcome(writes, err) }()
 	if err := w.admitWriter(part, writes); err != nil {
 		return err
 	}

@@ -26,6 +26,9 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	sink, _ := w.(command.Sink)
 	p.raft.BeginApply(index, command.MayTakeLong(entry))
 	p.mu.Lock()
+	if w != nil {
+		p.raft.Lap() // starts the first one
+	}
 	f, err := p.apply(index, term, entry, sink)
 	if err == nil && command.IsVerify(entry) {
 		p.set.AtMarker(p.backupView())

@@ -26,13 +26,15 @@ func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Wai
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := w.admit(parts[:]); err != nil {
-		return 0, err
+	err = w.admit(parts[:])
+	if err == nil {
+		err = w.beginTimeline(part)
 	}
-	if err := w.beginTimeline(part); err != nil {
-		return 0, err
+	if err == nil {
+		pos, err = w.write(part, now)
 	}
-	return w.write(part, now)
+	p.noteOutcome(entry, err)
+	return pos, err
 }
 
 func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
@@ -43,6 +45,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 	}
 	defer func() {
 		for i := range parts {
+			parts[i].Partition.noteOutcome(parts[i].Entry, err)
 			parts[i].Partition.mu.Unlock()
 		}
 	}()

@@ -39,12 +39,7 @@ func (s *Supervisor) checkProgress() {
 
 // Full is called when this node's disk becomes full or has space again.
 func (s *Supervisor) Full(full bool, freeBytes int64) {
-	if full {
-		s.Logger.Error("the disk is full: writes are refused here, and other nodes are to lead; reads go on",
-			"freeBytes", freeBytes, "do", "free some space: nothing else is needed")
-	} else {
-		s.Logger.Info("there is space on the disk again: writes are taken")
-	}
+	s.Logger.Debug("disk space", "full", full, "freeBytes", freeBytes) // package status logs the warning
 	s.Gossip.SetFlag(peers.DiskFull, full)
 	s.Mover.schedule.soon.Store(true)
 }

@@ -31,6 +31,8 @@ type Collector struct {
 
 	// Indexes returns wire.NodeStatus.Indexes. The engine sets it.
 	Indexes atomic.Pointer[func() map[string]string]
+
+	writes atomic.Pointer[writeMonitor] // nil unless WatchWrites runs
 }
 
 // Cluster has the parts of a node that can have peers.
@@ -84,6 +86,7 @@ func (c *Collector) Stats() stats.Facts {
 	if !c.Partitions.Ready() {
 		return f // recovery is still using the tables and the log
 	}
+	f.RefusesWrites = c.refusesWrites()
 	c.addPartitions(node)
 	f.ChangeLog = c.ChangeLog.Stats()
 	node.Unusable = unusable(f.ChangeLog, c.archive(), replay)

@@ -13,7 +13,7 @@
 //
 // # Goroutines and locks
 //
-// The package has no goroutine, no lock and no state of its own, so a Collector is safe for concurrent use. It
+// Only [Collector.WatchWrites] needs a goroutine, and has state and a lock. A Collector is safe for concurrent use. It
 // takes the lock of one partition at a time. A report waits for the Raft loop, but Stats does not. Both are
 // available while the disk hangs.
 package status

@@ -31,6 +31,23 @@ func (c *Collector) SeesAsDown(nodeID string) bool {
 	return 2*heard > members
 }
 
+// MemberNames returns the name of this node, and those of the other members by their ids. Both may be empty.
+func (c *Collector) MemberNames() (self string, others map[string]string) {
+	if c.Cluster == nil || c.Cluster.Meta.View() == nil {
+		return "", nil
+	}
+	view := c.Cluster.Meta.View()
+	others = map[string]string{}
+	for _, m := range view.Members {
+		if m.ID == c.Cluster.Leaders.Self() {
+			self = view.NameOf(&m)
+		} else if m.State != meta.Removed {
+			others[m.ID.String()] = view.NameOf(&m)
+		}
+	}
+	return self, others
+}
+
 // addMembers adds the members to the statistics, and counts the partitions that lack a leader or replicas. t has the
 // leaders that this node reports to its clients.
 func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {

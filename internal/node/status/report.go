@@ -63,6 +63,7 @@ func (c *Collector) Report() Report {
 	if indexes := c.Indexes.Load(); indexes != nil {
 		node.Indexes = (*indexes)()
 	}
+	node.RefusesWrites = c.refusesWrites()
 	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
 	ends, _ := k.Gossip.BrokenLinks()

@@ -40,6 +40,8 @@ type Facts struct {
 	Cluster   *Cluster      `json:"cluster,omitempty"` // nil: the node has no peer address
 	Commands  []Command     `json:"commands"`          // only commands that were called
 	Indexes   []SearchIndex `json:"indexes,omitempty"`
+
+	RefusesWrites map[string]string `json:"refuses_writes,omitempty"` // see wire.NodeStatus
 }
 
 // Node describes the node and its data.

@@ -24,6 +24,7 @@ type AdminOp string
 // The administrative operations, with the fields that they need.
 const (
 	AdminStatus    AdminOp = "status"    // reply: ClusterStatus
+	AdminSlow      AdminOp = "slow"      // reply: SlowRequests
 	AdminDrain     AdminOp = "drain"     // node; moves its replicas and leaders to other nodes; the node stays a member
 	AdminUndrain   AdminOp = "undrain"   // node; cancels a drain
 	AdminRemove    AdminOp = "remove"    // node, force; drains the node, then removes it from the cluster for ever
@@ -60,7 +61,7 @@ type Confirmation struct {
 
 // AdminOps lists every administrative operation.
 func AdminOps() []AdminOp {
-	return []AdminOp{AdminStatus, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
+	return []AdminOp{AdminStatus, AdminSlow, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
 		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
 		AdminRestore, AdminVerify, AdminReplace, AdminConfirm}
 }
@@ -117,7 +118,7 @@ func (r *AdminRequest) Append(dst []byte) []byte {
 // Reads reports whether the request changes nothing and shows no secret.
 func (r *AdminRequest) Reads() bool {
 	switch r.Op {
-	case AdminStatus, AdminConfirm:
+	case AdminStatus, AdminSlow, AdminConfirm:
 		return true
 	case AdminSettings:
 		return r.Key == ""
@@ -153,7 +154,7 @@ func (r *AdminRequest) Decode(body []byte) error {
 func (r *AdminRequest) check() error {
 	may := AdminRequest{Op: r.Op} // the fields that the operation may have
 	switch r.Op {
-	case AdminStatus, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
+	case AdminStatus, AdminSlow, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
 	case AdminConfirm:
 		may.Slots = r.Slots
 		may.Sync = r.Sync
@@ -281,6 +282,8 @@ type NodeStatus struct {
 	OutOfMemory bool `json:"out_of_memory,omitempty"`
 	// DiskFails is set if the node's disk is full or does not respond.
 	DiskFails bool `json:"disk_fails,omitempty"`
+	// RefusesWrites says why the node has been refusing writes, and what to do, for each cause such as CauseMemory.
+	RefusesWrites map[string]string `json:"refuses_writes,omitempty"`
 	// Halted are the partitions whose replica on this node has halted, because it contradicts its leader.
 	// -1 stands for the meta group.
 	Halted []int `json:"halted,omitempty"`
@@ -300,6 +303,19 @@ type NodeStatus struct {
 	// Indexes has the state of each search index, such as IndexComplete, under "database/name".
 	Indexes map[string]string `json:"indexes,omitempty"`
 }
+
+// The keys of NodeStatus.RefusesWrites.
+const (
+	CauseMemory       = "memory"
+	CausePeerMemory   = "peer_memory" // another node is full
+	CauseDiskFull     = "disk_full"
+	CauseDiskStalled  = "disk_stalled"
+	CauseBackpressure = "backpressure"
+	CauseBuffers      = "buffers"
+	CausePause        = "pause"
+	CauseAddress      = "address" // another cluster claims the node's peer address
+	CauseQuorum       = "quorum"
+)
 
 // States of a search index on one node.
 const (

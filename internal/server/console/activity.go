@@ -2,18 +2,13 @@ package console
 
 import (
 	"net/http"
-	"strconv"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// hotMost and slowMost are the numbers of hot keys and slow commands that a reply lists for a node.
-const (
-	hotMost  = 25
-	slowMost = 128
-)
+// hotMost is the number of hot keys that a reply lists for a node.
+const hotMost = 25
 
 // HotKey is a key that clients use often.
 type HotKey struct {
@@ -23,43 +18,31 @@ type HotKey struct {
 	Writes float64 `json:"writes"`
 }
 
-// LoggedCommand is a slow command with its first key, if that is known.
-type LoggedCommand struct {
-	metrics.LoggedCommand
-	Key     []byte `json:"key,omitempty"` // its beginning
-	KeyName string `json:"key_name,omitempty"`
-}
-
-// nameOf returns a stored key as text: user:1 of database 3 as "3 › user:1".
-func nameOf(stored []byte) string {
-	db, key := database.Split(stored)
-	if db == 0 {
-		return resp.OneLine(key)
+// slow returns the slow requests of all nodes, or null if the user may not see them.
+func (c *Console) slow(w http.ResponseWriter, r *http.Request) {
+	user := userOf(r)
+	if !user.May(auth.SlowLog) {
+		writeJSON(w, nil)
+		return
 	}
-	return strconv.Itoa(db) + " › " + resp.OneLine(key)
+	all, err := c.opts.SlowRequests(r.Context(), user)
+	if !c.rights(user).Read {
+		for i := range all.Requests {
+			all.Requests[i].Keys = nil
+		}
+	}
+	respond(w, all, err)
 }
 
-// activity returns the hot keys and the slow commands of all nodes, as a Report for each node id.
+// activity returns the hot keys of all nodes, as a Report for each node id.
 func (c *Console) activity(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, c.reports(r, &reportRequest{Activity: true}))
 }
 
-// addActivity adds the hot keys and the slow commands of this node.
+// addActivity adds the hot keys of this node.
 func (c *Console) addActivity(out *Report) {
 	for _, k := range c.opts.HotKeys() {
-		hot := HotKey{Key: k.Key, Name: nameOf(k.Key), Reads: round(k.Reads), Writes: round(k.Writes)}
+		hot := HotKey{Key: k.Key, Name: metrics.KeyName(k.Key), Reads: round(k.Reads), Writes: round(k.Writes)}
 		out.Hot = append(out.Hot, hot)
-	}
-	slow := c.opts.SlowCommands()
-	for _, command := range slow[:min(len(slow), slowMost)] {
-		one := LoggedCommand{LoggedCommand: command}
-		if key, cut := command.Key.Bytes(); len(key) > 0 {
-			one.Key = key
-			one.KeyName = nameOf(key)
-			if cut {
-				one.KeyName += "…"
-			}
-		}
-		out.Slow = append(out.Slow, one)
 	}
 }

@@ -25,24 +25,26 @@ const (
 
 // Cluster is the reply to /console/cluster.
 type Cluster struct {
-	Alone       bool                `json:"alone"` // the node has no peers; everything else is empty
-	Now         int64               `json:"now"`   // unix ms
-	Verdict     string              `json:"verdict"`
-	Caveat      string              `json:"caveat,omitempty"` // follows the verdict in the headline
-	Reasons     []string            `json:"reasons"`          // why the cluster is not healthy
-	Problems    []string            `json:"problems"`         // of undo, the archive and the standby
-	Notes       []string            `json:"notes"`
-	ID          string              `json:"id"`
-	Epoch       uint64              `json:"epoch"`
-	Paused      bool                `json:"paused"`
-	Replicas    int                 `json:"replicas"` // wanted of each partition
-	Nodes       []Node              `json:"nodes"`
-	Total       int                 `json:"total"` // partitions
-	Keys        int64               `json:"keys"`  // each counted once, in the partitions whose leader answers
-	Partitions  []Partition         `json:"partitions"`
-	Moves       []wire.MoveStatus   `json:"moves"`
-	MovesMore   int                 `json:"moves_more"` // moves that are not listed, and those that have not begun
-	Differences []status.Difference `json:"differences"`
+	Alone         bool                `json:"alone"` // the node has no peers; only its problems are set
+	Now           int64               `json:"now"`   // unix ms
+	Verdict       string              `json:"verdict"`
+	Caveat        string              `json:"caveat,omitempty"` // follows the verdict in the headline
+	Reasons       []string            `json:"reasons"`          // why the cluster is not healthy
+	Problems      []string            `json:"problems"`         // see status.Health
+	RefusesWrites bool                `json:"refuses_writes"`
+	Standby       bool                `json:"standby"`
+	Notes         []string            `json:"notes"`
+	ID            string              `json:"id"`
+	Epoch         uint64              `json:"epoch"`
+	Paused        bool                `json:"paused"`
+	Replicas      int                 `json:"replicas"` // wanted of each partition
+	Nodes         []Node              `json:"nodes"`
+	Total         int                 `json:"total"` // partitions
+	Keys          int64               `json:"keys"`  // each counted once, in the partitions whose leader answers
+	Partitions    []Partition         `json:"partitions"`
+	Moves         []wire.MoveStatus   `json:"moves"`
+	MovesMore     int                 `json:"moves_more"` // moves that are not listed, and those that have not begun
+	Differences   []status.Difference `json:"differences"`
 
 	Transactions     *wire.TransactionStatus `json:"transactions"`
 	TransactionLines []string                `json:"transaction_lines"` // the same for people
@@ -97,8 +99,9 @@ func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) 
 
 // cluster returns the state of the cluster.
 func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
-	if c.opts.Source.Facts().Cluster == nil {
-		writeJSON(w, Cluster{Alone: true})
+	if facts := c.opts.Source.Facts(); facts.Cluster == nil {
+		h := status.JudgeInMemory(facts.RefusesWrites)
+		writeJSON(w, Cluster{Alone: true, Problems: h.Problems, RefusesWrites: h.RefusesWrites})
 		return
 	}
 	v, err := c.status(r.Context(), false)
@@ -117,19 +120,21 @@ func describe(v *status.View) *Cluster {
 	st := v.Status
 	h := status.Judge(v.Status)
 	out := &Cluster{
-		Verdict:     h.Verdict.String(),
-		Caveat:      h.Caveat(),
-		Problems:    h.Problems,
-		Notes:       h.Notes,
-		Now:         st.TimeMs,
-		ID:          st.ClusterID,
-		Epoch:       st.Epoch,
-		Paused:      st.Paused,
-		Replicas:    st.Replicas,
-		Total:       len(st.Partitions),
-		Moves:       st.Moves[:min(len(st.Moves), movesMost)],
-		MovesMore:   max(0, len(st.Moves)-movesMost) + st.MovesWaiting,
-		Differences: v.Differences(),
+		Verdict:       h.Verdict.String(),
+		Caveat:        h.Caveat(),
+		Problems:      h.Problems,
+		RefusesWrites: h.RefusesWrites,
+		Standby:       st.Standby != nil,
+		Notes:         h.Notes,
+		Now:           st.TimeMs,
+		ID:            st.ClusterID,
+		Epoch:         st.Epoch,
+		Paused:        st.Paused,
+		Replicas:      st.Replicas,
+		Total:         len(st.Partitions),
+		Moves:         st.Moves[:min(len(st.Moves), movesMost)],
+		MovesMore:     max(0, len(st.Moves)-movesMost) + st.MovesWaiting,
+		Differences:   v.Differences(),
 
 		Transactions: st.Transactions,
 	}

@@ -86,7 +86,7 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 			r.Document = "user ann"
 		case wire.AdminStandby, wire.AdminRestore:
 			r.Value = "on"
-		case wire.AdminStatus, wire.AdminConfirm:
+		case wire.AdminStatus, wire.AdminSlow, wire.AdminConfirm:
 			continue
 		}
 		question, button, text := explain(v, r)

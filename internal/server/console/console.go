@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -51,10 +52,10 @@ type Options struct {
 	ScanMemory func(ctx context.Context, user *auth.User, wanted keystats.Request, send func(report any) error) error
 	// FreeDisk returns the free bytes on the disk of the data directory. It may be nil.
 	FreeDisk func() (uint64, error)
-	// HotKeys, SlowCommands and Audited are those of the server.
+	// HotKeys, SlowRequests and Audited are those of the server.
 	Audited      func(since int64) []metrics.Event
 	HotKeys      func() []metrics.HotKey
-	SlowCommands func() []metrics.LoggedCommand
+	SlowRequests func(context.Context, *auth.User) (wire.SlowRequests, error)
 	Logger       *slog.Logger
 	Clock        func() time.Time // default: time.Now
 }
@@ -109,6 +110,7 @@ func New(o Options) *Console {
 		"GET /console/live":          c.live,
 		"GET /console/cluster":       c.cluster,
 		"GET /console/activity":      c.activity,
+		"GET /console/slow":          c.slow,
 		"POST /console/keys":         c.keys,
 		"POST /console/pipeline":     c.pipeline,
 		"POST /console/memory":       c.memory,

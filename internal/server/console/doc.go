@@ -12,7 +12,8 @@
 //	GET  /console/…         its files
 //	GET  /console/live      samples and events of all nodes since a moment, and what the user may do
 //	GET  /console/cluster   nodes, partitions, moves and differences between nodes
-//	GET  /console/activity  hot keys and slow commands of all nodes
+//	GET  /console/activity  hot keys of all nodes
+//	GET  /console/slow      slow requests of all nodes
 //	POST /console/keys      a search by pattern and type, in steps
 //	POST /console/command   executes a command that a person has typed
 //	POST /console/pipeline  executes the commands with which the page reads and edits values

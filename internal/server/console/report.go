@@ -16,7 +16,7 @@ const eventsOverlapMs = 2000
 // reportRequest is what a console asks of every node.
 type reportRequest struct {
 	Since    map[string]int64 `json:"since"`    // by node id: the time of the last known sample
-	Activity bool             `json:"activity"` // hot keys and slow commands, in place of the rest
+	Activity bool             `json:"activity"` // hot keys, in place of the rest
 }
 
 // Report is one node's part of a page. The page adds up the reports of all nodes.
@@ -26,7 +26,6 @@ type Report struct {
 	Commands []Command       `json:"commands,omitempty"`
 	Events   []metrics.Event `json:"events,omitempty"`
 	Hot      []HotKey        `json:"hot,omitempty"`
-	Slow     []LoggedCommand `json:"slow,omitempty"`
 }
 
 // Report answers [Options.AskPeers] of another node. That node removes what its user may not see.
@@ -78,20 +77,6 @@ func (r *Report) restrict(user *auth.User, showsData bool) {
 	hidden := func(key []byte) bool { return !showsData || !user.SeesKey(key) }
 	r.Hot = slices.DeleteFunc(r.Hot, func(k HotKey) bool { return hidden(k.Key) })
 	r.Hot = r.Hot[:min(len(r.Hot), hotMost)]
-	if !user.May(auth.SlowLog) {
-		r.Slow = nil
-	}
-	for i := range r.Slow {
-		slow := &r.Slow[i]
-		if hidden(slow.Key) {
-			slow.Key = nil
-			slow.KeyName = ""
-		}
-		if !user.MayAdmin() { // as for CLIENT LIST
-			slow.Remote = ""
-			slow.Name = ""
-		}
-	}
 	if user.MayAdmin() && showsData {
 		return
 	}

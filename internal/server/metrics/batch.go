@@ -14,9 +14,6 @@ type Batch struct {
 	calls   uint64
 	lastRun *Run
 
-	// FirstKey is a view of the first key of the first command, for the slow log.
-	FirstKey []byte
-
 	// Keys that the reads have found, and not found.
 	Hits, Misses uint64
 }
@@ -33,7 +30,6 @@ const batchRuns = 8 // number of different commands in a batch before the counte
 // Begin starts a batch.
 func (b *Batch) Begin() {
 	b.Began = time.Now()
-	b.FirstKey = nil
 }
 
 // Calls returns the number of commands in the batch so far.
@@ -111,7 +107,6 @@ func (b *Batch) End(c *Counters, each time.Duration) {
 	b.flush(each)
 	b.calls = 0
 	b.Began = time.Time{}
-	b.FirstKey = nil
 	b.EndReads(c)
 }
 

@@ -3,6 +3,7 @@ package metrics
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // SlowAfter is the duration from which on a command is traced, and logged if the setting is not changed.
@@ -21,6 +23,8 @@ const SlowAfter = config.DefaultSlowAfter * time.Microsecond
 type SlowLog struct {
 	CommandLog
 	LogLimiter // for the warnings about slow commands
+	// Forwarded has the slow requests that this node has executed for others. They are in the SLOWLOG of those.
+	Forwarded CommandLog
 	// Forgotten is the ID of the last command that LATENCY does not show.
 	Forgotten atomic.Int64
 }
@@ -37,35 +41,39 @@ type CommandLog struct {
 
 // LoggedCommand is a command that has taken long, or has a large request or reply.
 type LoggedCommand struct {
-	ID      int64    `json:"id"`      // from 1
-	At      int64    `json:"t"`       // unix ms at which it ended
-	Command string   `json:"command"` // its name, or the names of a pipelined batch
-	Args    []string `json:"-"`       // all words of the request, shortened; nil: not known
-	Key     ShortKey `json:"-"`       // its first key; empty: none, or a pipelined batch
-	Seconds float64  `json:"seconds"`
-	Bytes   int64    `json:"-"`      // of the request or the reply; 0 for a slow command
-	Client  uint64   `json:"client"` // as in CLIENT LIST
-	Remote  string   `json:"remote"` // address of the client
-	Name    string   `json:"name"`   // that the client has given itself
+	wire.SlowRequest
+	ID    int64    // from 1
+	Args  []string // all words of the request, shortened; nil: not known
+	Bytes int64    // of the request or the reply; 0 for a slow command
 }
 
-// ShortKey is a copy of the first 63 bytes of a stored key. It needs no allocation, so that a
-// command can keep it until its duration is known.
-type ShortKey struct {
-	length uint8 // of the whole key, at most 255
-	bytes  [63]byte
+// KeyName returns a stored key as text: user:1 of database 3 as "3 › user:1".
+func KeyName(stored []byte) string {
+	db, key := database.Split(stored)
+	if db == 0 {
+		return resp.OneLine(key)
+	}
+	return fmt.Sprintf("%d › %s", db, resp.OneLine(key))
 }
 
-// Set copies the beginning of a key.
-func (k *ShortKey) Set(stored []byte) {
-	k.length = uint8(min(len(stored), 255))
-	copy(k.bytes[:], stored)
-}
-
-// Bytes returns the beginning of the key, and whether the key is longer.
-func (k *ShortKey) Bytes() (stored []byte, cut bool) {
-	n := min(int(k.length), len(k.bytes))
-	return k.bytes[:n], n < int(k.length)
+// Words returns Args. Without them, it returns the names of the commands, the scripts and the keys.
+func (c *LoggedCommand) Words() []string {
+	if c.Args != nil {
+		return c.Args
+	}
+	words := append(strings.Fields(c.Command), c.Scripts...)
+	for _, key := range c.Keys {
+		_, name := database.Split(key.Stored)
+		word := string(name)
+		if key.Cut {
+			word += "..."
+		}
+		words = append(words, word)
+	}
+	if c.MoreKeys {
+		words = append(words, "... (more keys)")
+	}
+	return words
 }
 
 // The memory of a LoggedCommand and of each of its words, without the text.
@@ -98,8 +106,11 @@ func (l *LogLimiter) MayLog(now int64) (skipped int64, ok bool) {
 // size returns the memory of the command in bytes, roughly.
 func (c *LoggedCommand) size() int {
 	n := slowCommandBytes + len(c.Command) + len(c.Name)
-	for _, arg := range c.Args {
+	for _, arg := range slices.Concat(c.Args, c.Scripts) {
 		n += slowWordOverhead + len(arg)
+	}
+	for _, key := range c.Keys {
+		n += 2*slowWordOverhead + len(key.Name) + len(key.Stored)
 	}
 	return n
 }

@@ -42,7 +42,7 @@ func servedByProxy(req *wire.Request) bool {
 	if req.Op != wire.OpAdmin || r.Decode(req.Body) != nil {
 		return false
 	}
-	return r.Op == wire.AdminRestore || r.Op == wire.AdminVerify || r.Op == wire.AdminStatus
+	return r.Op == wire.AdminRestore || r.Op == wire.AdminVerify || r.Op == wire.AdminStatus || r.Op == wire.AdminSlow
 }
 
 func serveRouter(s *frontEnd, req *wire.Request) error {

@@ -157,8 +157,8 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 	for _, cmd := range r.Commands {
 		if c.takesLongToCompile(cmd) {
 			f.onWorker = true
-		} else {
-			c.rememberSource(cmd)
+		} else if s := c.rememberSource(cmd); s != nil {
+			f.clientReply.Script = s.Digest()
 		}
 	}
 	f.encodeProgram()
@@ -237,11 +237,12 @@ func completeTransaction(f *forwardedRequest) {
 }
 
 // rememberSource stores the script of an EVAL here, too. A later EVALSHA may go to a node that has not
-// seen it.
-func (c *ConnBackend) rememberSource(cmd request.Command) {
+// seen it. It returns nil unless the command has a valid script.
+func (c *ConnBackend) rememberSource(cmd request.Command) (s *script.Script) {
 	if cmd.Spec.Has(command.ScriptBySource) {
-		_, _ = c.proxy.Scripts.Load(string(cmd.Args[1])) // the node reports an error
+		s, _ = c.proxy.Scripts.Load(string(cmd.Args[1])) // the node reports an error
 	}
+	return s
 }
 
 // takesLongToCompile reports whether rememberSource would delay the other connections of an event loop.

@@ -159,6 +159,9 @@ func (p *partitionRequest) resumeLocally() (complete bool) {
 	}
 	state := retry.State{Outcome: retry.Replied, Status: p.reply.Status}
 	p.retriable = state.Retriable(retry.Request{Writes: p.req.Writes(), Numbered: true}, true)
+	if !p.retriable && p.reply.Status != wire.NeedsCoordinator { // otherwise another node may execute it
+		f.clientReply.Runs = out.Runs
+	}
 	p.chargeReply()
 	return true
 }

@@ -5,26 +5,30 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // commandLogHandlers returns COMMANDLOG, and SLOWLOG, which is its log of slow commands.
 func commandLogHandlers() map[string]handler {
 	handlers := map[string]handler{}
-	for name, execute := range map[string]func(w *resp.Writer, log *metrics.CommandLog, args [][]byte){
+	for name, execute := range map[string]func(s *frontEnd, log *metrics.CommandLog, args [][]byte){
 		"get": writeCommandLog,
-		"len": func(w *resp.Writer, log *metrics.CommandLog, _ [][]byte) { w.Count(len(log.Commands())) },
-		"reset": func(w *resp.Writer, log *metrics.CommandLog, _ [][]byte) {
+		"len": func(s *frontEnd, log *metrics.CommandLog, _ [][]byte) { s.out.Count(len(log.Commands())) },
+		"reset": func(s *frontEnd, log *metrics.CommandLog, _ [][]byte) {
 			log.Reset()
-			w.OK()
+			if log == &s.shared.SlowLog.CommandLog {
+				s.shared.SlowLog.Forwarded.Reset()
+			}
+			s.out.OK()
 		},
 	} {
 		handlers["slowlog|"+name] = func(s *frontEnd, cmd call) {
-			execute(s.out, &s.shared.SlowLog.CommandLog, cmd.args[2:])
+			execute(s, &s.shared.SlowLog.CommandLog, cmd.args[2:])
 		}
 		handlers["commandlog|"+name] = func(s *frontEnd, cmd call) {
 			last := len(cmd.args) - 1
 			if log := s.service.commandLog(cmd.args[last]); log != nil {
-				execute(s.out, log, cmd.args[2:last])
+				execute(s, log, cmd.args[2:last])
 			} else {
 				s.out.Errf("type should be one of the following: slow, large-request, large-reply")
 			}
@@ -47,12 +51,12 @@ func (s *Service) commandLog(name []byte) *metrics.CommandLog {
 }
 
 // writeCommandLog writes the newest commands of a log. args may have their number.
-func writeCommandLog(w *resp.Writer, log *metrics.CommandLog, args [][]byte) {
+func writeCommandLog(s *frontEnd, log *metrics.CommandLog, args [][]byte) {
 	count := int64(10)
 	if len(args) > 0 {
 		n, ok := resp.ParseInt(args[0])
 		if !ok || n < -1 || len(args) > 1 {
-			w.Errf("count should be greater than or equal to -1")
+			s.out.Errf("count should be greater than or equal to -1")
 			return
 		}
 		count = n
@@ -61,16 +65,13 @@ func writeCommandLog(w *resp.Writer, log *metrics.CommandLog, args [][]byte) {
 	if count >= 0 && count < int64(len(all)) {
 		all = all[:count]
 	}
-	w.Array(len(all))
+	s.out.Array(len(all))
 	for _, c := range all {
-		words := c.Args
-		if words == nil {
-			words = strings.Fields(c.Command)
-		}
+		session.RestrictSlowRequest(&c.SlowRequest, s.conn.Login.User)
 		amount := c.Bytes
 		if amount == 0 {
 			amount = int64(c.Seconds * 1e6)
 		}
-		w.List(c.ID, c.At/1000, amount, words, c.Remote, c.Name)
+		s.out.List(c.ID, c.At/1000, amount, c.Words(), c.Remote, c.Name)
 	}
 }

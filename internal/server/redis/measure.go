@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -19,6 +18,9 @@ import (
 func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	each := s.conn.Meter.TimesEach()
 	use := keyUse(s, spec, args)
+	if each {
+		s.conn.Meter.Subject.Reset()
+	}
 	last := s.conn.Queue.Tail
 	mark := len(s.out.Buf)
 	began := time.Now()
@@ -62,15 +64,9 @@ func measureDeferred(s *frontEnd, w *session.PendingReply, replyBytes int) {
 	if note.spec == nil || !reaches(replyBytes, c.LargeReplyBytes) {
 		return
 	}
-	words := w.SlowArgs
-	if words == nil { // only the name and the beginning of the first key are left
-		words = []string{note.spec.FullName()}
-		if stored, _ := w.Key().Bytes(); len(stored) > 0 {
-			_, key := database.Split(stored)
-			words = append(words, string(key))
-		}
-	}
-	s.shared.NoteLarge(s.conn, &s.shared.LargeReplies, c.LargeRepliesKept, words, replyBytes)
+	logged := w.Subject.Describe(note.spec.FullName())
+	logged.Args = w.SlowArgs
+	s.shared.NoteLarge(s.conn, &s.shared.LargeReplies, c.LargeRepliesKept, logged.Words(), replyBytes)
 }
 
 // noteIfSlow adds a command to SLOWLOG if it has reached the limit.
@@ -78,11 +74,10 @@ func noteIfSlow(s *frontEnd, spec *command.Spec, args [][]byte, took time.Durati
 	if took < s.shared.SlowLimit() {
 		return
 	}
-	var key metrics.ShortKey
-	if keys := spec.KeysOf(args); keys.Len() > 0 {
-		key.Set(keys.At(0))
-	}
-	s.shared.NoteSlow(s.conn, spec.FullName(), metrics.SlowWords(spec, args), key, took)
+	meter := &s.conn.Meter
+	c := meter.Subject.Describe(spec.FullName())
+	c.Args = metrics.SlowWords(spec, args)
+	s.shared.NoteSlow(s.conn, c, took, request.Runs{Count: 1, Time: took - meter.Waited})
 }
 
 // noteLarge is noteSizes, unless serveMeasured will call that.

@@ -137,3 +137,9 @@ func fieldOf(array []byte, name string) []byte {
 	}
 	return nil
 }
+
+// Paused reports whether CLIENT PAUSE is in effect.
+func (s *Service) Paused() bool {
+	active, _ := s.Hooks.pausing()
+	return active
+}

@@ -25,7 +25,7 @@ func (s *frontEnd) RunPostponed() bool {
 	conn.Postponed = false
 	args := h.args
 	h.args = nil // this command may stop the session again
-	conn.Meter.Batch.Begin()
+	conn.Meter.BeginBatch()
 	if s.awaitsReadBarrier {
 		s.awaitsReadBarrier = false
 		conn.Meter.Waited = time.Since(s.waitingSince)

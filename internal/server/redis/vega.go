@@ -113,6 +113,6 @@ func handleVegaTrace(s *frontEnd, cmd call) {
 	}
 	s.conn.Meter.EndBatch() // what came before belongs to the old trace
 	s.conn.Meter.Parent = parent
-	s.conn.Meter.Batch.Begin()
+	s.conn.Meter.BeginBatch()
 	s.out.OK()
 }

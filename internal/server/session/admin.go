@@ -17,6 +17,13 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	if err := r.Decode(body); err != nil {
 		return nil, err
 	}
+	if r.Op == wire.AdminSlow {
+		reply, err := s.SlowRequests(ctx, by)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	}
 	if !s.HasNode() {
 		return s.Cluster.Admin(ctx, r)
 	}
@@ -37,6 +44,35 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 		reply.Unconfirmed, reply.Stopped = s.ConfirmUsers()
 	}
 	return json.Marshal(reply)
+}
+
+// SlowRequests returns the slow requests of all nodes, as far as a user may see them.
+func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.SlowRequests, err error) {
+	switch {
+	case !user.May(auth.SlowLog):
+		return all, wire.NewError(wire.PermissionDenied, "slow requests need the permission to run SLOWLOG GET")
+	case s.CollectSlow != nil:
+		all = s.CollectSlow(ctx)
+	case s.Cluster == nil:
+		return all, wire.ErrAdminOp
+	default:
+		body, err := s.Cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminSlow})
+		if err == nil {
+			err = json.Unmarshal(body, &all)
+		}
+		if err != nil {
+			return all, err
+		}
+	}
+	for i := range all.Requests {
+		r := &all.Requests[i]
+		RestrictSlowRequest(r, user)
+		if !user.MayAdmin() { // as for CLIENT LIST
+			r.Remote = ""
+			r.Name = ""
+		}
+	}
+	return all, nil
 }
 
 // lagTimeout is how long a router waits for a node whose log lacks the newest users. A router of 0.2.0 has no

@@ -76,6 +76,7 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	case !freed && wanted > max(s.Buffers.Base(), s.Buffers.Capacity())/2 && !soon:
 		return tooSmall // another attempt would hardly help
 	}
+	s.BufferRefusals.Add(1)
 	return full
 }
 

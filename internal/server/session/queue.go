@@ -28,10 +28,10 @@ type PendingReply struct {
 	cost        int  // memory of the request, see Charge
 	queuedBytes int  // size of a reply that waits for earlier ones
 	Began       time.Time
-	parent      *otlp.Parent     // trace that the command belongs to
-	SlowArgs    []string         // of the request, for SLOWLOG; nil: not remembered
-	key         metrics.ShortKey // of the request, for the slow log
-	Counts      *metrics.Calls   // of its command; nil: it is not a command
+	parent      *otlp.Parent // trace that the command belongs to
+	SlowArgs    []string     // of the request, for SLOWLOG; nil: not remembered
+	Subject     Subject
+	Counts      *metrics.Calls // of its command; nil: it is not a command
 
 	// Then runs on the session's goroutine when the reply is done. It may be nil.
 	Then func()
@@ -48,9 +48,6 @@ type PendingReply struct {
 	// again, so that it is allocated only once.
 	Note any
 }
-
-// Key returns the beginning of the request's first key.
-func (w *PendingReply) Key() *metrics.ShortKey { return &w.key }
 
 // Deliver passes the pending reply to the session's goroutine. It is safe for concurrent use.
 func (w *PendingReply) Deliver() { w.s.Link.Deliver(w) }
@@ -313,7 +310,10 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 		took = time.Since(w.Began)
 	}
 	if took >= s.Shared.SlowLimit() && !w.SlowOnPurpose && (w.SlowArgs != nil || !m.TimesEach()) {
-		s.Shared.NoteSlow(s, w.Counts.Name(), w.SlowArgs, w.key, took)
+		c := m.describe(&w.Subject, w.Counts.Name(), 1)
+		c.Args = w.SlowArgs
+		addScript(&c, w.Reply.Script)
+		s.Shared.NoteSlow(s, c, took, w.Reply.Runs)
 	}
 	w.Counts.Observe(took, failed)
 	if s.Shared.tracer.Wants(w.parent, 1, took) {

@@ -72,6 +72,8 @@ type Options struct {
 	Parameters func(match func(name string) bool) []config.Pair
 	// Facts returns the data for STATS in the native protocol, which is sent as JSON.
 	Facts func() any
+	// CollectSlow returns the slow requests of all nodes. Without it, the request goes to Cluster.
+	CollectSlow func(context.Context) wire.SlowRequests
 	// WriteRDB writes the whole cluster as a snapshot file of Redis, for SYNC. Without entries, the file has
 	// only the function libraries. A node needs it.
 	WriteRDB func(ctx context.Context, out io.Writer, entries bool) error
@@ -116,7 +118,8 @@ type Shared struct {
 	// Buffers counts the memory of all connections and scripts against buffer-limit. Memory that
 	// belongs to one connection is charged through Session.Account.
 	Buffers         *budget.Budget
-	connectionBytes int // see UseDriver
+	BufferRefusals  atomic.Uint64 // counts the requests that have found Buffers used up
+	connectionBytes int           // see UseDriver
 
 	Counters         metrics.Counters
 	internalCounters metrics.Counters // of the console and of forwarding nodes, which are not part of the load
@@ -176,6 +179,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 		s.NextID.Store(firstClientID())
 	}
 	s.SlowLog.Init(s.Buffers)
+	s.SlowLog.Forwarded.Init(s.Buffers)
 	s.LargeRequests.Init(s.Buffers)
 	s.LargeReplies.Init(s.Buffers)
 	s.Counters.Init(o.Commands, o.Clock())

@@ -1,11 +1,15 @@
 package session
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
@@ -14,6 +18,7 @@ import (
 type Meter struct {
 	session *Session
 	Batch   metrics.Batch
+	Subject Subject // of the batch
 	Counts  *metrics.Counters
 	// Traffic counts the connection, its bytes and its native operations. It differs from Counts if
 	// another node forwards requests, because that node has counted them.
@@ -23,6 +28,12 @@ type Meter struct {
 	Waited time.Duration
 }
 
+// BeginBatch starts a batch of commands.
+func (m *Meter) BeginBatch() {
+	m.Batch.Begin()
+	m.Subject.Reset()
+}
+
 // EndBatch adds the commands of the session's batch to the counters.
 func (m *Meter) EndBatch() {
 	var each time.Duration
@@ -30,7 +41,7 @@ func (m *Meter) EndBatch() {
 		took := time.Since(m.Batch.Began)
 		each = m.Batch.Each(took) + m.Waited
 		took += m.Waited
-		m.deferCounting(runs, each)
+		m.deferCounting(runs, each, took)
 		if shared := m.session.Shared; took > min(metrics.SlowAfter, shared.SlowLimit()) || shared.tracer != nil {
 			m.noteBatch(runs, took)
 		}
@@ -56,28 +67,35 @@ func (s *Shared) SlowLimit() time.Duration {
 // a node forwards requests.
 func (m *Meter) OfClient() bool { return m.Traffic == &m.session.Shared.Counters }
 
-// batchKey returns the key of the current batch, if the batch is a single command.
-func (m *Meter) batchKey() (key metrics.ShortKey) {
-	if m.Batch.Calls() == 1 && m.session.Queue.Open == 0 {
-		key.Set(m.Batch.FirstKey)
+// describe returns the slow log's entry for some calls. Proxies send native requests with names such as vega|as, so
+// it prefers the name of the request inside.
+func (m *Meter) describe(subject *Subject, name string, calls uint64) metrics.LoggedCommand {
+	if m.session.unordered && calls == 1 {
+		name = cmp.Or(subject.innerName(), name)
 	}
-	return key
+	return subject.Describe(name)
 }
 
-// NoteSlow logs a command of a client. args and key may be empty.
-func (s *Shared) NoteSlow(ses *Session, command string, args []string, key metrics.ShortKey, took time.Duration) {
+// NoteSlow logs a request of a client or of another node.
+func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Duration, runs request.Runs) {
+	setClient(&c, ses)
+	c.Seconds = took.Seconds()
+	if runs.Count > 0 {
+		c.SetRuns(runs.Count, runs.Time.Seconds())
+	}
+	if ses.State.FromNode && len(c.Keys)+len(c.Scripts) > 0 {
+		c.Forwarded = true
+		s.SlowLog.Forwarded.Keep(c, s.Live.Current().SlowKept, s.Buffers.Base()/64)
+	}
 	if !ses.Meter.OfClient() {
 		return
 	}
-	c := loggedCommand(ses, command, args)
-	c.Key = key
-	c.Seconds = took.Seconds()
 	s.SlowLog.Keep(c, s.Live.Current().SlowKept, s.Buffers.Base()/16)
 	if took < metrics.SlowAfter {
 		return // only SLOWLOG has it
 	}
 	if skipped, ok := s.SlowLog.MayLog(c.At); ok { // without the arguments, which may be secret
-		s.Logger.Warn("slow command", "command", command, "took", took.Round(time.Millisecond),
+		s.Logger.Warn("slow command", "command", c.Command, "took", took.Round(time.Millisecond),
 			"client", ses.ID, "remote", ses.RemoteAddr, "others_not_logged", skipped)
 	}
 }
@@ -85,17 +103,26 @@ func (s *Shared) NoteSlow(ses *Session, command string, args []string, key metri
 // NoteLarge adds a command of a client to the log of large requests or replies, which keeps most commands.
 func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, most int, args []string, bytes int) {
 	if ses.Meter.OfClient() {
-		c := loggedCommand(ses, "", args)
-		c.Bytes = int64(bytes)
+		c := metrics.LoggedCommand{Args: args, Bytes: int64(bytes)}
+		setClient(&c, ses)
 		log.Keep(c, most, s.Buffers.Base()/64)
 	}
 }
 
-func loggedCommand(s *Session, command string, args []string) metrics.LoggedCommand {
-	return metrics.LoggedCommand{
-		At: s.Shared.NowMs(), Command: command, Args: args,
-		Client: s.ID, Remote: FormatAddr(s.RemoteAddr), Name: s.Status.Info.Load().Name,
-	}
+func setClient(c *metrics.LoggedCommand, s *Session) {
+	c.At = s.Shared.NowMs()
+	c.Remote = FormatAddr(s.RemoteAddr)
+	c.Name = s.Status.Info.Load().Name
+}
+
+// RestrictSlowRequest removes the keys that a user may not see. The slice of keys is shared, so it makes a new one.
+func RestrictSlowRequest(r *wire.SlowRequest, user *auth.User) {
+	r.Keys = slices.DeleteFunc(slices.Clone(r.Keys), func(key wire.SlowKey) bool {
+		if key.Cut { // a pattern such as *:public may match the start of a key, but not the key
+			return !user.MayOnPrefix(auth.SlowLog, key.Stored)
+		}
+		return !user.SeesKey(key.Stored)
+	})
 }
 
 // TimesEach reports whether each command of the session is timed by itself: those of the native
@@ -124,7 +151,8 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	}
 	name := strings.Join(names, " ")
 	if took > s.Shared.SlowLimit() && !m.TimesEach() {
-		s.Shared.NoteSlow(s, name, nil, m.batchKey(), took)
+		c := m.describe(&m.Subject, name, m.Batch.Calls())
+		s.Shared.NoteSlow(s, c, took, request.Runs{Count: 1, Time: took - m.Waited})
 	}
 	if s.Shared.tracer.Wants(m.Parent, calls, took) {
 		m.trace(metrics.Traced{Name: name, Calls: calls, Took: took, Failed: failed, Parent: m.Parent})
@@ -141,24 +169,48 @@ type lateCalls struct {
 	done time.Time     // when they had been executed
 	// parent is the trace that they belong to.
 	parent *otlp.Parent
-	key    metrics.ShortKey
+
+	// The first lateCalls of a batch describe the whole batch for the slow log.
+	batchRuns int // the number of its lateCalls; 0 in the others
+	batchTime time.Duration
+	subject   Subject
 }
 
 // deferCounting takes those calls out of a batch that will be counted when their replies are sent.
 // Replies to RESP requests keep their order, so one that waits holds up all of the batch.
-func (m *Meter) deferCounting(runs []metrics.Run, each time.Duration) {
+func (m *Meter) deferCounting(runs []metrics.Run, each, took time.Duration) {
 	s := m.session
 	if s.Shared.Durability != wire.DurabilityAlways || s.Shared.Local.Safe(s.Gate.Until) {
 		return
 	}
 	now := time.Now()
+	first := len(s.Gate.late)
 	for i := range runs {
 		if r := &runs[i]; r.Calls > 0 && (r.Late || !s.unordered) {
-			s.Gate.late = append(s.Gate.late, lateCalls{*r, s.Gate.Until, each, now, m.Parent, m.batchKey()})
+			calls := lateCalls{Run: *r, pos: s.Gate.Until, each: each, done: now, parent: m.Parent}
+			s.Gate.late = append(s.Gate.late, calls)
 			r.Calls = 0
 			r.Errors = 0
 		}
 	}
+	if batch := s.Gate.late[first:]; len(batch) > 0 {
+		batch[0].batchRuns = len(batch)
+		batch[0].batchTime = took
+		batch[0].subject = m.Subject
+	}
+}
+
+// noteLateBatch logs a slow batch whose replies have waited for a sync of the log.
+func (m *Meter) noteLateBatch(batch []lateCalls, waited time.Duration) {
+	var names []string
+	var calls uint64
+	for i := range batch {
+		names = append(names, batch[i].Command.Name())
+		calls += batch[i].Calls
+	}
+	ran := batch[0].batchTime
+	c := m.describe(&batch[0].subject, strings.Join(names, " "), calls)
+	m.session.Shared.NoteSlow(m.session, c, ran+waited, request.Runs{Count: 1, Time: ran})
 }
 
 // countLate counts the calls whose replies may be sent now.
@@ -171,8 +223,8 @@ func (m *Meter) countLate() {
 		l := &g.late[n]
 		synced := now.Sub(l.done)
 		took := l.each + synced
-		if took > s.Shared.SlowLimit() && !m.TimesEach() {
-			s.Shared.NoteSlow(s, l.Command.Name(), nil, l.key, took)
+		if l.batchRuns > 0 && l.batchTime+synced > s.Shared.SlowLimit() && !m.TimesEach() {
+			m.noteLateBatch(g.late[n:n+l.batchRuns], synced)
 		}
 		if s.Shared.tracer.Wants(l.parent, l.Calls, took) {
 			m.trace(metrics.Traced{

@@ -133,12 +133,12 @@ export function health() {
   const own = live.state === 'ready' ? [] : [`this node is ${live.state}`];
   if (unknown) return { text: 'state unknown', tone: 'bad', reasons: [...own, unknown] };
   if (!cluster) return { text: 'asking the nodes…', tone: 'none', reasons: own };
-  const full = live.facts.log.no_space ? ['the disk of this node is full: it refuses writes'] : [];
-  const reasons = [...own, ...full, ...cluster.reasons ?? [], ...cluster.problems ?? []];
+  const describe = text => cluster.refuses_writes && text !== 'unavailable' ? 'refuses writes' : cluster.standby ? `${text}, read-only standby` : text;
+  const reasons = [...own, ...cluster.reasons ?? [], ...cluster.problems ?? []];
   if (cluster.alone || cluster.nodes.length === 1 && cluster.verdict === 'healthy') {
-    return { text: full.length ? 'disk full' : live.state, tone: reasons.length ? 'bad' : 'good', reasons };
+    return { text: describe(live.state), tone: reasons.length ? 'bad' : 'good', reasons };
   }
   const up = cluster.nodes.filter(n => n.state !== 'down').length;
   const tone = cluster.verdict === 'unavailable' || cluster.problems ? 'bad' : reasons.length ? 'odd' : 'good';
-  return { text: cluster.verdict, nodes: `${up} of ${cluster.nodes.length} nodes up`, tone, reasons };
+  return { text: describe(cluster.verdict), nodes: `${up} of ${cluster.nodes.length} nodes up`, tone, reasons };
 }

@@ -1,0 +1,107 @@
+package app
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+// askForSlow is the body of a peers.CallReport that is answered with wire.SlowRequests. A node of 0.2.0 ignores the
+// field, and sends the report of its console.
+const askForSlow = `{"slow_requests":true}`
+
+// maxSlowReported limits the requests that a node reports from each of its logs.
+const maxSlowReported = 128
+
+// ownSlowRequests returns the newest slow requests of this node. Requests is not nil.
+func (n *Node) ownSlowRequests() wire.SlowRequests {
+	own := wire.SlowRequests{Requests: []wire.SlowRequest{}}
+	for _, log := range []*metrics.CommandLog{&n.server.SlowLog.CommandLog, &n.server.SlowLog.Forwarded} {
+		commands := log.Commands()
+		for _, c := range commands[:min(len(commands), maxSlowReported)] {
+			own.Requests = append(own.Requests, c.SlowRequest)
+		}
+	}
+	return own
+}
+
+// collectSlow returns the slow requests of all nodes.
+func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
+	all := wire.SlowRequests{Requests: []wire.SlowRequest{}, Missing: map[string]string{}}
+	add := func(node string, report wire.SlowRequests) {
+		for _, r := range report.Requests {
+			r.Node = node
+			all.Requests = append(all.Requests, r)
+		}
+	}
+	self, others := n.node.Status().MemberNames()
+	add(cmp.Or(self, n.name), n.ownSlowRequests())
+	replies := n.askPeers(ctx, []byte(askForSlow))
+	for id, name := range others {
+		var report wire.SlowRequests
+		switch {
+		case json.Unmarshal(replies[id], &report) != nil:
+			all.Missing[name] = "it is unreachable, is starting, or runs an older release"
+		case report.Requests == nil:
+			all.Missing[name] = "it runs an older release; use SLOWLOG GET there"
+		}
+		add(name, report)
+	}
+	slices.SortStableFunc(all.Requests, func(a, b wire.SlowRequest) int {
+		return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(a.Node, b.Node))
+	})
+	all.Requests = joinForwarded(all.Requests)
+	return all
+}
+
+// joinWithinMs is how far apart the times of a request at two nodes may be.
+const joinWithinMs = 1000
+
+// joinForwarded merges the two entries of a forwarded request: the receiving node knows the client and the whole
+// duration, and the executing node knows the runs. An entry without a partner stays. requests has the newest first.
+func joinForwarded(requests []wire.SlowRequest) []wire.SlowRequest {
+	isJoined := func(r wire.SlowRequest) bool { return r.Forwarded && r.RanAt != "" }
+	first := 0 // the newest request that is not too late for the current one
+	for i := range requests {
+		received := &requests[i]
+		if received.Forwarded || received.Attempts > 0 {
+			continue
+		}
+		for requests[first].At > received.At+joinWithinMs {
+			first++
+		}
+		for j := first; j < len(requests) && requests[j].At >= received.At-joinWithinMs; j++ {
+			if executed := &requests[j]; !isJoined(*executed) && mayBeExecutionOf(executed, received) {
+				received.SetRuns(executed.Attempts, *executed.Running)
+				received.Scripts = executed.Scripts
+				received.RanAt = executed.Node
+				executed.RanAt = executed.Node
+				break
+			}
+		}
+	}
+	return slices.DeleteFunc(requests, isJoined)
+}
+
+func mayBeExecutionOf(executed, received *wire.SlowRequest) bool {
+	if !executed.Forwarded || executed.Running == nil || executed.Seconds > received.Seconds {
+		return false
+	}
+	sameWork := executed.Command == received.Command
+	if len(received.Scripts) > 0 { // a proxy may turn EVALSHA into EVAL
+		sameWork = slices.Equal(executed.Scripts, received.Scripts)
+	}
+	return sameWork && bytes.Equal(firstKey(executed), firstKey(received))
+}
+
+func firstKey(r *wire.SlowRequest) []byte {
+	if len(r.Keys) == 0 {
+		return nil
+	}
+	return r.Keys[0].Stored
+}

@@ -1,0 +1,95 @@
+package clientcmd
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func (a *app) slowCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "slow",
+		Short: "List the slow requests of all nodes",
+		Long: `List the last requests of all nodes that took longer than slowlog-log-slower-than (100 ms),
+the newest first. Scripts appear as their SHA-1 digests. Values never appear.
+
+  running   the time spent executing the request, in all attempts
+  waiting   the rest: for the disk, for other nodes, or behind other requests
+  attempts  above 1 if it had to run again, mostly because another client changed its keys
+
+The user must be an administrator.`,
+		Example: `  vega-client slow
+  vega-client --json slow | jq '.requests[] | select(.attempts > 1)'`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var all wire.SlowRequests
+			_, err := a.admin(cmd.Context(), wire.AdminRequest{Op: wire.AdminSlow}, &all)
+			if errors.Is(err, client.ErrUnsupported) {
+				return fmt.Errorf("the server runs an older release, so use SLOWLOG GET or another node: %w", err)
+			}
+			if err != nil {
+				return err
+			}
+			return a.printEither(slowText(a.layout(), &all), all)
+		},
+	}
+}
+
+func slowText(l layout, all *wire.SlowRequests) string {
+	columns := []column{
+		leftAligned("time"), {head: "took"}, {head: "running"}, {head: "waiting"}, {head: "attempts"},
+		flexible("node", 5), flexible("command", 7), flexible("script", 8), flexible("keys", 12), flexible("client", 6),
+	}
+	var rows [][]cell
+	for i := range all.Requests {
+		rows = append(rows, slowRow(&all.Requests[i]))
+	}
+	text := "no slow requests\n"
+	if len(rows) > 0 {
+		text = l.table(columns, rows)
+	}
+	for _, node := range slices.Sorted(maps.Keys(all.Missing)) {
+		text += fmt.Sprintf("%s node %s is missing: %s\n", l.yellow("!"), node, all.Missing[node])
+	}
+	return text
+}
+
+func slowRow(r *wire.SlowRequest) []cell {
+	const unknown = "–"
+	duration := func(seconds *float64) string {
+		if seconds == nil {
+			return unknown
+		}
+		return fmt.Sprintf("%.1f ms", *seconds*1000)
+	}
+	attempts := unknown
+	if r.Attempts > 0 {
+		attempts = strconv.Itoa(r.Attempts)
+	}
+	node := r.Node
+	if r.RanAt != "" {
+		node += " → " + r.RanAt
+	}
+	var keys []string
+	for _, key := range r.Keys {
+		keys = append(keys, key.Name)
+	}
+	if r.MoreKeys {
+		keys = append(keys, "…")
+	}
+	from := r.Remote
+	if r.Forwarded {
+		from = "another node"
+	}
+	return plainCells(time.UnixMilli(r.At).Format(time.Stamp),
+		duration(&r.Seconds), duration(r.Running), duration(r.Waiting), attempts,
+		node, r.Command, strings.Join(r.Scripts, " "), strings.Join(keys, " "), from)
+}

@@ -1,0 +1,60 @@
+package memory
+
+import (
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+)
+
+// Exhausted reports whether this node is at its limit, and eviction cannot help. Unlike Full, it evicts nothing.
+func (l *Limiter) Exhausted() bool {
+	return l.TableFull.Load() || (l.over() && !l.Evictor.CanEvict() && !l.Expiry.due())
+}
+
+// Explain says why this node's memory refuses writes, and what an operator can do.
+func (l *Limiter) Explain() string {
+	if l.TableFull.Load() {
+		return "the memory is full in one partition, which cannot grow any more: delete keys, or split the partition"
+	}
+	const mib = 1 << 20
+	usage := l.Usage
+	state := "its memory is full"
+	if !l.over() {
+		state = "they do not fit into its memory"
+	}
+	state += fmt.Sprintf(" (%.1f MiB used, memory limit %.1f MiB)", float64(usage.Data())/mib, float64(usage.Limit())/mib)
+
+	advice := "raise memory-limit"
+	if budget := usage.Budget(); l.Lowered() || (budget.Limited() && usage.Limit() >= budget.MaxData()) {
+		advice = "give the container more memory (a higher memory-limit would not help)"
+	}
+	if indexes := usage.IndexBytes(); indexes > 0 {
+		advice += fmt.Sprintf(", drop search indexes (%.1f MiB)", float64(indexes)/mib)
+	}
+	switch policy := l.Evictor.policy.Load(); {
+	case policy == nil:
+		advice += ", set an eviction policy if this is a cache"
+	case policy.volatile:
+		state += ", and its eviction policy can delete only keys with an expiry"
+		advice += ", choose an allkeys policy"
+	}
+	return state + ": " + advice + ", or delete keys"
+}
+
+// Lowered reports whether Maintain has lowered the limit, because the container is short of memory.
+func (l *Limiter) Lowered() bool { return l.Usage.Limit() < l.Usage.HighestLimit() }
+
+// FullPeer returns the name of another node whose full memory makes leaders refuse writes, or "".
+func (l *Limiter) FullPeer() string {
+	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || l.Evictor.CanEvict() {
+		return ""
+	}
+	if view := l.view(); view != nil {
+		for _, m := range view.Members {
+			if l.peers.HasFlag(m.ID, peers.OverMemory) {
+				return view.NameOf(&m)
+			}
+		}
+	}
+	return ""
+}

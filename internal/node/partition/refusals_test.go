@@ -1,0 +1,37 @@
+package partition
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+func TestBackpressure_IsReportedOnlyWithoutProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Partition{set: new(Set)}
+		entry := command.Begin(nil)
+		for _, step := range []struct {
+			name     string
+			outcomes []error
+			want     error
+		}{
+			{"a bulk load", []error{nil, wal.ErrBusy}, nil},
+			{"no progress", []error{wal.ErrBusy}, wal.ErrBusy},
+			{"no more writes", nil, nil},
+			{"redirections", []error{ErrNoLeader}, nil},
+		} {
+			for range 30 {
+				for _, err := range step.outcomes {
+					p.noteOutcome(entry, err)
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+			if got := p.Backpressure(); got != step.want {
+				t.Errorf("%s: Backpressure() = %v, want %v", step.name, got, step.want)
+			}
+		}
+	})
+}

@@ -1,0 +1,188 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const (
+	sampleInterval = time.Second
+	// samplesToChange is how many samples in a row must agree before a condition starts or ends.
+	samplesToChange = 3
+)
+
+// FrontEnd has the causes of refused writes that only the server knows.
+type FrontEnd struct {
+	Paused         func() bool // by CLIENT PAUSE
+	BufferRefusals *atomic.Uint64
+}
+
+// writeMonitor finds out why a node refuses writes for more than a moment. The status, the statistics and the log
+// all get their answer from it, so a new cause needs only a line in causes.
+type writeMonitor struct {
+	*Collector
+	front FrontEnd
+
+	mu                             sync.Mutex           // guards the fields below
+	conditions                     map[string]condition // by cause
+	memoryRefusals, bufferRefusals counter
+}
+
+// condition is a state that ignores short changes.
+type condition struct {
+	holds    bool
+	contrary int // samples in a row that differ from holds
+}
+
+func (c *condition) sample(holds bool) (changed bool) {
+	c.contrary++
+	if holds == c.holds {
+		c.contrary = 0
+	}
+	if c.contrary < samplesToChange {
+		return false
+	}
+	*c = condition{holds: holds}
+	return true
+}
+
+// counter tells whether a count has grown between the last two samples.
+type counter struct {
+	last  uint64
+	grows bool
+}
+
+func (c *counter) sample(count uint64) { *c = counter{last: count, grows: count > c.last} }
+
+// WatchWrites logs when the node starts and stops refusing writes, until ctx ends. The node must be ready.
+func (c *Collector) WatchWrites(ctx context.Context, front FrontEnd, logger *slog.Logger) {
+	m := &writeMonitor{Collector: c, front: front, conditions: map[string]condition{}}
+	c.writes.Store(m)
+	defer c.writes.Store(nil)
+	limiter := c.Partitions.Limiter
+	var lowered condition // it refuses nothing by itself: a cache just evicts more
+	for timeutil.Sleep(ctx, sampleInterval) {
+		for cause, why := range m.sample() {
+			if why != "" {
+				logger.Warn("this node refuses writes", "cause", cause, "why", why)
+			} else {
+				logger.Info("this node no longer refuses writes for this cause", "cause", cause)
+			}
+		}
+		if changed := lowered.sample(limiter.Lowered()); changed && lowered.holds {
+			logger.Warn("the memory limit was lowered, because the container is short of memory",
+				"limitBytes", limiter.Usage.Limit(), "do", "give the container more memory")
+		} else if changed {
+			logger.Info("the memory limit is restored", "limitBytes", limiter.Usage.Limit())
+		}
+	}
+}
+
+// sample returns the causes that have started, with their texts, and those that have ended, with "".
+func (m *writeMonitor) sample() map[string]string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.memoryRefusals.sample(m.Partitions.Limiter.Refused.Load())
+	m.bufferRefusals.sample(m.front.BufferRefusals.Load())
+	current := m.causes()
+	for cause := range current {
+		if _, known := m.conditions[cause]; !known {
+			m.conditions[cause] = condition{}
+		}
+	}
+	changes := map[string]string{}
+	for cause, c := range m.conditions {
+		if c.sample(current[cause] != "") {
+			changes[cause] = current[cause]
+		}
+		m.conditions[cause] = c
+	}
+	return changes
+}
+
+// refusesWrites returns wire.NodeStatus.RefusesWrites. A cause that was just fixed is gone before the log says so.
+func (c *Collector) refusesWrites() map[string]string {
+	m := c.writes.Load()
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	current := m.causes()
+	maps.DeleteFunc(current, func(cause, _ string) bool { return !m.conditions[cause].holds })
+	return current
+}
+
+// causes returns why writes are refused at this moment, and what to do. It waits for no disk and no partition.
+func (m *writeMonitor) causes() map[string]string {
+	found := map[string]string{}
+	set := m.Partitions
+	switch peer := set.Limiter.FullPeer(); {
+	case set.Limiter.Exhausted(), peer == "" && m.memoryRefusals.grows:
+		found[wire.CauseMemory] = set.Limiter.Explain()
+	case peer != "":
+		found[wire.CausePeerMemory] = fmt.Sprintf(
+			"the memory is full on node %s: raise its memory-limit, or delete keys", peer)
+	}
+	if m.diskIsFull() {
+		found[wire.CauseDiskFull] = "the disk is full: free space on the disk of data-dir, or enlarge it"
+	}
+	if m.Log != nil && m.Log.BlockedFor() > sampleInterval {
+		found[wire.CauseDiskStalled] = "the disk does not respond: check the device, and what else is using it"
+	}
+	if set.Clustered() && set.Own.AddressClaimed.Load() {
+		found[wire.CauseAddress] = partition.ErrAddressClaimed.Error()
+	}
+	if set.Clustered() && m.lacksQuorum() {
+		found[wire.CauseQuorum] = "a partition has no reachable leader, or fewer voters than min-replicas: " +
+			"start the missing nodes, and check the network"
+	}
+	for _, p := range set.Present() {
+		if err := p.Backpressure(); err != nil && len(found) == 0 { // otherwise it is probably a consequence
+			found[wire.CauseBackpressure] = err.Error()
+		}
+	}
+	if m.bufferRefusals.grows {
+		found[wire.CauseBuffers] = "its clients have used up buffer-limit: raise it, or find them in CLIENT LIST"
+	}
+	if m.front.Paused() {
+		found[wire.CausePause] = "CLIENT PAUSE is in effect: wait until it ends, or send CLIENT UNPAUSE"
+	}
+	return found
+}
+
+func (m *writeMonitor) diskIsFull() bool {
+	if m.Partitions.Clustered() {
+		return m.Partitions.Own.HasFlag(peers.DiskFull)
+	}
+	if m.Log == nil {
+		return false
+	}
+	log := m.Log.Stats()
+	return log.NoSpace && log.RefusedNoSpace > 0 // the current segment still takes writes for a while
+}
+
+// lacksQuorum is false in a new cluster, which is expected to wait for its nodes.
+func (m *writeMonitor) lacksQuorum() bool {
+	if view := m.Cluster.Meta.View(); view == nil || view.Forming() > 0 {
+		return false
+	}
+	topology, _ := m.Cluster.Topology.Topology()
+	for _, p := range topology.Partitions {
+		if p.Leader == wire.NoLeader {
+			return true
+		}
+	}
+	return slices.ContainsFunc(m.Partitions.Present(), (*partition.Partition).LacksVoters)
+}

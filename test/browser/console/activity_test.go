@@ -1,0 +1,59 @@
+package console
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/test/browser"
+)
+
+func TestConsole_HeadlineSaysThatWritesAreRefused(t *testing.T) {
+	n := node(t)
+	c := resptest.Dial(t, n.Addr())
+	p := browser.Open(t, page(n, ""))
+	c.Words("CONFIG SET maxmemory 1")
+	p.Wait(`document.querySelector('#state.bad')?.textContent === 'refuses writes'`)
+	p.Wait(`document.querySelector('.reasons').textContent.includes('raise memory-limit')`)
+	c.Words("CONFIG SET maxmemory 0")
+	p.Wait(`document.querySelector('#state.good')`)
+}
+
+// cutOff is a JavaScript expression: the texts of the tables, headings and numbers that are too wide for their place.
+const cutOff = `[...document.querySelectorAll('main:not([hidden]) :is(.wide, th, td.number)')]
+	.filter(e => e.scrollWidth > e.clientWidth + 1 || e.getBoundingClientRect().right > innerWidth)
+	.map(e => e.textContent.slice(0, 80)).join(' | ')`
+
+func TestConsole_NoPageCutsOffATable(t *testing.T) {
+	cfg := vegadb.DefaultConfig()
+	cfg.Partitions = 2
+	cfg.Console = config.ConsoleWrite
+	cfg.SlowAfter = 0
+	n := cluster(t, 3, cfg).Nodes()[0]
+	c := resptest.Dial(t, n.Addr())
+	key := "report:" + strings.Repeat("daily:", 20)
+	c.Words("FT.CREATE reports SCHEMA title TEXT")
+	c.Words("HSET " + key + " title sales")
+	c.Words("EVAL return(1) 1 " + key)
+
+	p := browser.Open(t, page(n, "activity"))
+	p.Wait(fmt.Sprintf(`document.querySelector('.slow')?.textContent.includes('%sreport:')`, script.Digest("return(1)")))
+	for _, name := range browser.Value[[]string](p, `[...document.querySelectorAll('main')].map(e => e.id)`) {
+		browser.Value[any](p, fmt.Sprintf(`location.hash = '#/%s'`, name))
+		if name == "memory" {
+			p.Wait(`document.querySelector('#memory:not([hidden]) button.main')`)
+			p.Click("#memory button.main")
+		}
+		p.Wait(fmt.Sprintf(`document.querySelector('#%s:not([hidden]) :is(td:not(.none), .terminal)')`, name))
+		for _, width := range []int64{1920, 1366, 1280} {
+			p.Resize(width, 800)
+			if cut := browser.Value[string](p, cutOff); cut != "" {
+				t.Errorf("at %d pixels, the page %s cuts off: %s", width, name, cut)
+			}
+		}
+	}
+}

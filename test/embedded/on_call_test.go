@@ -1,0 +1,175 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+)
+
+// logToFile sends the log of the first node to a file, and returns a function that counts a text in it.
+func (m *machines) logToFile(adjust func(i int, c *vegadb.Config)) (count func(text string) int) {
+	file, err := os.Create(filepath.Join(m.t.TempDir(), "log"))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(func() { file.Close() })
+	m.adjust = func(i int, c *vegadb.Config) {
+		if i == 0 {
+			c.Logger = slog.New(slog.NewTextHandler(file, nil))
+		}
+		adjust(i, c)
+	}
+	return func(text string) int {
+		log, _ := os.ReadFile(file.Name())
+		return strings.Count(string(log), text)
+	}
+}
+
+// overfill tries to write 6 MB.
+func (m *machines) overfill() {
+	c := resptest.Dial(m.t, addrOf(0))
+	for i := range 60 {
+		c.Do([]string{"SET", fmt.Sprint("page:", i), strings.Repeat("x", 100_000)})
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// wantProblem checks the problems after a few seconds. An empty text stands for none.
+func (m *machines) wantProblem(text string) {
+	m.t.Helper()
+	time.Sleep(6 * time.Second)
+	h := status.Judge(m.status(0))
+	if h.Verdict != status.Healthy || h.Passes() != (text == "") || !strings.Contains(h.Line(), text) {
+		m.t.Fatalf("the status is %q, want healthy with the problem %q", h.Line(), text)
+	}
+}
+
+func TestRefusedWrites_AreInTheStatusAndOnceInTheLog(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				count := m.logToFile(func(_ int, c *vegadb.Config) {
+					c.MemoryLimit = 2 << 20
+					if nodes == 1 {
+						c.Join = ""
+						c.PeerAddr = vegadb.DefaultConfig().PeerAddr
+					}
+				})
+				if nodes > 1 {
+					m.form()
+				} else if err := m.launch(0); err != nil {
+					t.Fatal(err)
+				}
+				m.awaitReady(0)
+				m.overfill()
+				m.wantProblem("node db1 refuses writes, because its memory is full")
+				m.awaitReady(0)
+				m.want(addrOf(0), "CONFIG|SET|eviction|volatile-lru", "+OK")
+				m.wantProblem("only keys with an expiry")
+				m.want(addrOf(0), "CONFIG|SET|eviction|allkeys-lru", "+OK")
+				m.overfill()
+				m.wantProblem("")
+
+				m.want(addrOf(0), "CLIENT|PAUSE|1500|WRITE", "+OK")
+				m.wantProblem("")
+				m.want(addrOf(0), "CLIENT|PAUSE|7000|WRITE", "+OK")
+				m.wantProblem("CLIENT UNPAUSE")
+				m.wantProblem("")
+				for _, cause := range []string{wire.CauseMemory, wire.CausePause} {
+					if starts, ends := count("cause="+cause+" why="), count("cause="+cause+"\n"); starts != 1 || ends != 1 {
+						t.Errorf("the log has %d starts and %d ends of the cause %s, want one each", starts, ends, cause)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestRefusedWrites_OtherNodesCanBeTheCause(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		count := m.logToFile(func(i int, c *vegadb.Config) {
+			if i == 2 {
+				c.MemoryLimit = 2 << 20
+			}
+		})
+		m.form()
+		m.overfill()
+		m.wantProblem("writes: node db3 refuses writes, because its memory is full")
+		if lines := count("the memory is full on node db3"); lines != 1 {
+			t.Errorf("the log of db1 names the full node %d times, want once", lines)
+		}
+
+		m.kill(2) // as for an upgrade
+		if err := m.launch(2); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(2)
+		m.wantProblem("node db3")
+
+		m.kill(1)
+		m.kill(2)
+		time.Sleep(20 * time.Second)
+		if count("cause="+wire.CauseQuorum) == 0 {
+			t.Error("the log does not mention the lost majority")
+		}
+	})
+}
+
+func TestSlowRequests_OfAllNodesAppearOnceWithTheirRuns(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		db, err := client.Open(t.Context(), client.Options{Addresses: []string{addrOf(0)}, Dial: bubble.Dialer(t)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		collect := func() (all wire.SlowRequests) {
+			body, err := db.Admin(t.Context(), []byte(`{"op":"slow"}`))
+			if err != nil || json.Unmarshal(body, &all) != nil || strings.Contains(string(body), "secret") {
+				t.Fatalf("the slow requests are %s, %v; want JSON without values", body, err)
+			}
+			return all
+		}
+		for i := range m.nodes {
+			m.setLink(hostOf(i), hostOf((i+1)%3), simnet.Path{Latency: 60 * time.Millisecond})
+		}
+		const source = "return redis.call('SET', KEYS[1], 'secret')"
+		for i := range m.nodes {
+			m.want(addrOf(i), "EVAL|"+source+"|1|k", "+OK")
+			m.want(addrOf(i), "SET|k|secret", "+OK")
+		}
+
+		got := map[string]int{}
+		for _, r := range collect().Requests {
+			if len(r.Keys) != 1 || r.Attempts != 1 || *r.Waiting < 0.1 {
+				t.Fatalf("got %+v, want one key, one attempt and a long wait", r)
+			}
+			got[fmt.Sprint(r.Command, r.Scripts, r.Keys[0].Name)]++
+		}
+		if want := map[string]int{"set[]k": 3, "eval[" + script.Digest(source) + "]k": 3}; !maps.Equal(got, want) {
+			t.Errorf("the slow requests are %v, want %v", got, want)
+		}
+		m.kill(2)
+		time.Sleep(10 * time.Second)
+		if missing := collect().Missing; len(missing) != 1 || missing["db3"] == "" {
+			t.Errorf("the missing nodes are %v, want db3", missing)
+		}
+	})
+}
