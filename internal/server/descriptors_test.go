@@ -3,9 +3,13 @@
 package server_test
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
@@ -17,5 +21,21 @@ func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 	}
 	if got := h.Server.MaxConnections(h.Server.Live.Current()); got != 10 {
 		t.Errorf("%d connections are allowed, want 10", got)
+	}
+}
+
+func TestMaxConnections_DefaultCausesNoWarningWithLittleMemory(t *testing.T) {
+	c := config.Default()
+	c.BufferLimit = 32 << 20
+	for limit, want := range map[int]string{c.MaxConnections: "level=INFO", 5000: "level=WARN"} {
+		var log strings.Builder
+		var shared session.Shared
+		shared.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		shared.UseDriver(nil)
+		c.MaxConnections = limit
+		shared.CheckConnections(&c)
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("with max-connections %d, the log has %q, want %s", limit, log.String(), want)
+		}
 	}
 }

@@ -206,6 +206,8 @@ func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
 		"SELECT 3\r\nGET a\r\nGET b\r\nHGETALL c": "get hgetall a c ... (more keys)",
 		"DEL " + long + "1 " + long + "2":         "del " + long + "... ... (more keys)",
 		"MIGRATE host 1 a 0 1 AUTH secret":        "migrate a",
+
+		"MULTI\r\nDEL " + long + " " + long + "\r\nFCALL f 0\r\nEXEC": "exec f " + long + " ... (more keys)",
 	} {
 		h := harness.New(t, harness.Options{})
 		c := h.Connect()

@@ -102,6 +102,16 @@ func TestRefusedWrites_AreInTheStatusAndOnceInTheLog(t *testing.T) {
 	}
 }
 
+func TestRefusedWrites_AdviceSparesASmallIndex(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) { c.MemoryLimit = 4 << 20 }
+		m.form()
+		resptest.Dial(t, addrOf(0)).DoAll("FT.CREATE small SCHEMA title TEXT", "HSET book title Emma")
+		m.overfill()
+		m.wantProblem("raise memory-limit, set an eviction policy if this is a cache, or delete keys ('vega-client memory'")
+	})
+}
+
 func TestRefusedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		count := m.logToFile(func(i int, c *vegadb.Config) {

@@ -28,7 +28,7 @@ func (l *Limiter) Explain() string {
 	if budget := usage.Budget(); l.Lowered() || (budget.Limited() && usage.Limit() >= budget.MaxData()) {
 		advice = "give the container more memory (a higher memory-limit would not help)"
 	}
-	if indexes := usage.IndexBytes(); indexes > 0 {
+	if indexes := usage.IndexBytes(); indexes > usage.Limit()/20 { // dropping smaller ones would hardly help
 		advice += fmt.Sprintf(", drop search indexes (%.1f MiB)", float64(indexes)/mib)
 	}
 	switch policy := l.Evictor.policy.Load(); {
@@ -38,7 +38,7 @@ func (l *Limiter) Explain() string {
 		state += ", and its eviction policy can delete only keys with an expiry"
 		advice += ", choose an allkeys policy"
 	}
-	return state + ": " + advice + ", or delete keys"
+	return state + ": " + advice + ", or delete keys ('vega-client memory' finds the biggest)"
 }
 
 // Lowered reports whether Maintain has lowered the limit, because the container is short of memory.

@@ -47,9 +47,9 @@ func (s *Supervisor) Full(full bool, freeBytes int64) {
 // Stalled is called when this node's disk stops responding or responds again.
 func (s *Supervisor) Stalled(stalled bool) {
 	if stalled {
-		s.Logger.Error("the disk does not answer: other nodes are to lead", "after", raftgroup.StallTimeout)
+		s.Logger.Error("the disk does not respond, so other nodes will lead", "after", raftgroup.StallTimeout)
 	} else {
-		s.Logger.Info("the disk answers again")
+		s.Logger.Info("the disk responds again")
 	}
 	s.Gossip.SetFlag(peers.DiskStalled, stalled)
 	s.Mover.schedule.soon.Store(true)
@@ -63,8 +63,8 @@ func (s *Supervisor) checkImpeded() {
 		return
 	}
 	if impeded {
-		s.Logger.Error("entries from this node do not reach enough other nodes, " +
-			"although heartbeats do: other nodes are to lead; does the network drop large packets (MTU)?")
+		s.Logger.Warn("this node could not commit writes for several seconds, so other nodes will lead for a while",
+			"do", "if this repeats, look for paused processes, slow disks, or a network that drops large packets")
 	} else {
 		s.Logger.Info("this node may lead again")
 	}

@@ -165,11 +165,16 @@ func (s *Shared) MaxConnections(c *config.Server) int {
 	return min(c.MaxConnections, s.connectionsWithin(c.BufferBase()), byDescriptors)
 }
 
-// CheckConnections logs a warning if the process cannot have max-connections connections.
+// CheckConnections logs the real limit if the process cannot have max-connections connections.
 func (s *Shared) CheckConnections(c *config.Server) {
 	switch most := s.MaxConnections(c); most {
 	case c.MaxConnections:
 	case s.connectionsWithin(c.BufferBase()):
+		if c.MaxConnections == config.Default().MaxConnections { // normal in a small container
+			s.Logger.Info("buffer-limit, or the container's memory, limits the number of connections",
+				"buffer_limit", c.BufferBase(), "connections_allowed", most)
+			return
+		}
 		s.Logger.Warn("max-connections is above what buffer-limit allows, or the container if that is not set: "+
 			"raise buffer-limit or lower max-connections",
 			"max_connections", c.MaxConnections, "buffer_limit", c.BufferBase(), "connections_allowed", most)

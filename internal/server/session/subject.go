@@ -75,6 +75,9 @@ func (s *Subject) add(r *request.Request) {
 	case len(r.Commands) > 0:
 		s.name = "exec"
 	}
+	if len(r.Commands) > 1 {
+		s.addFirstScript(r.Commands)
+	}
 	for i := 0; i < len(r.Ops) && !s.full; i++ {
 		s.addItem(itemKey, r.Ops[i].Key)
 	}
@@ -83,18 +86,33 @@ func (s *Subject) add(r *request.Request) {
 	}
 }
 
+// addFirstScript keeps the keys of earlier commands from crowding out a transaction's script.
+func (s *Subject) addFirstScript(commands []request.Command) {
+	for i := range commands {
+		if c := &commands[i]; namesScript(c) {
+			s.addItem(itemScript, c.Args[1])
+			return
+		}
+	}
+}
+
 func (s *Subject) addCommand(c *request.Command) {
 	if c.Spec.OneKey() {
 		s.addItem(itemKey, c.Args[1])
 		return
 	}
-	if c.Spec.IsScript() && !c.Spec.Has(command.ScriptBySource) { // a source may contain values
+	if namesScript(c) {
 		s.addItem(itemScript, c.Args[1])
 	}
 	keys := c.KeyList()
 	for i := 0; i < keys.Len() && !s.full; i++ {
 		s.addItem(itemKey, keys.At(i))
 	}
+}
+
+// namesScript reports whether the first argument is a digest or a function's name. A source may contain values.
+func namesScript(c *request.Command) bool {
+	return c.Spec.IsScript() && !c.Spec.Has(command.ScriptBySource)
 }
 
 func (s *Subject) addItem(kind byte, name []byte) {
