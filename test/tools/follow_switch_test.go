@@ -43,6 +43,24 @@ func TestSwitch_NamesMissingKeysUntilTheyAreGone(t *testing.T) {
 	m.expectEqual()
 }
 
+// VegaDB does not see the reads at the old server.
+func TestSwitch_ResetsIdleTimes(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	m := startMove(t, old.Server)
+	old.write("SELECT 3", "SET popular 1")
+	c := resptest.Dial(t, m.address, "SELECT 3")
+	m.await(func() bool { return c.Int("EXISTS popular") == 1 && c.Int("OBJECT IDLETIME popular") >= 2 })
+
+	began := time.Now()
+	_, err := m.switchOver(false)
+	m.must(err)
+	idle := c.Int("OBJECT IDLETIME popular")
+	if most := int(time.Since(began).Seconds()); idle > most {
+		t.Errorf("after the switch, OBJECT IDLETIME = %d, want at most %d", idle, most)
+	}
+}
+
 func TestSwitch_CountsOmissionsThatTheStateCannotName(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)

@@ -1,12 +1,15 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
@@ -56,6 +59,11 @@ func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOp
 		if _, err := s.state(i); err != nil {
 			return s.Switched, err
 		}
+	}
+	if err := s.resetIdleTimes(); err != nil && (!o.Force || ctx.Err() != nil) {
+		return s.Switched, fmt.Errorf("nothing was changed, because VegaDB's idle times could not be reset: %w", err)
+	}
+	for i := range shards {
 		// Ctrl-C must not leave a server paused or fenced.
 		fence, err := findPrimary(context.WithoutCancel(ctx), shards[i].Server)
 		if err != nil {
@@ -72,6 +80,27 @@ func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOp
 	}
 	s.Paused = time.Since(began)
 	return s.Switched, err
+}
+
+// resetIdleTimes touches all keys. VegaDB has not seen the reads at the old servers, so a busy key would look unused
+// since its last write, and programs delete by OBJECT IDLETIME. This takes too long to be part of the pause.
+func (s *switchOver) resetIdleTimes() (err error) {
+	touch := func(keys []string) (err error) {
+		if len(keys) > 0 {
+			_, err = s.vega.Do(append([]string{"TOUCH"}, keys...)...)
+		}
+		return err
+	}
+	for db := 0; db < database.Count && err == nil; db++ {
+		_, err = s.vega.Do("SELECT", strconv.Itoa(db))
+		if err == nil {
+			err = s.vega.Scan(touch)
+		} else if _, refused := errors.AsType[resp.ServerError](err); refused && db > 0 {
+			err = nil // the Follower cannot have copied keys into this database either
+		}
+	}
+	_, selectErr := s.vega.Do("SELECT", "0")
+	return cmp.Or(err, selectErr)
 }
 
 func (s *switchOver) run(ctx context.Context) error {
