@@ -40,7 +40,7 @@ func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, e
 		return nil, err
 	}
 	defer db.Close()
-	past, err := undo.Open(ctx, db)
+	past, err := undo.OpenForKey(ctx, db)
 	if err != nil {
 		return nil, err
 	}

@@ -76,14 +76,19 @@ func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Ba
 	return nil, r, archiveErr
 }
 
-// openPast opens the change log in an archive. If place is "", it opens that of the running cluster.
-func (a *app) openPast(ctx context.Context, place string) (*undo.Past, *archive.Reader, error) {
+// openPast opens the change log in an archive. If place is "", it opens that of the running cluster. key is
+// the only key of interest; nil: all keys.
+func (a *app) openPast(ctx context.Context, place string, key *undo.Key) (*undo.Past, *archive.Reader, error) {
 	if place == "" {
 		db, err := a.db(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
-		past, err := undo.Open(ctx, db)
+		open := undo.Open
+		if key != nil {
+			open = undo.OpenForKey
+		}
+		past, err := open(ctx, db)
 		return past, nil, err
 	}
 	r, err := a.openArchive(ctx, place)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -19,15 +20,15 @@ func (a *app) changesCommand() *cobra.Command {
 		Use:   "changes [KEY]",
 		Short: "Follow all changes, or those of a key or prefix",
 		Long: `Print changes as they happen: every change once, also while nodes fail. With --json, each line has a
-position: --from POSITION continues behind it.
+position: --from POSITION continues after it.
 
 Without a key, print the transactions of all databases as Redis commands. In a pipe, each command is one
 line: the number of its transaction, the database and the arguments, with tabs between them. With --json,
 each transaction is one line. The nodes keep these changes for an hour by default. An administrator can
-start in the past with --since.
+start in the past with --since. A key or a prefix then filters these commands.
 
-With a key or a prefix, each change is one line in a pipe: created, modified, deleted, expired or cleared,
-tab, key, tab, value. The cluster remembers these changes for 10 minutes after the last look.`,
+Otherwise, each change to a key or prefix is one line in a pipe: created, modified, deleted, expired or
+cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes after the last request.`,
 		Example: `  vega-client changes --json
   vega-client changes --since 5m
   vega-client changes --prefix job:
@@ -45,9 +46,6 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			}
 			allKeys := len(args) == 0 && !cmd.Flags().Changed("prefix")
 			if cmd.Flags().Changed("since") {
-				if !allKeys {
-					return usagef("--since is for all keys; for one key, use vega-client history KEY --since %s", since)
-				}
 				if from, err = a.positionAt(ctx, since); err != nil {
 					return err
 				}
@@ -61,13 +59,17 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 				options = append(options, client.After(from))
 			}
 			if allKeys {
-				return a.printFeed(ctx, db, options, limit)
+				return a.printFeed(ctx, db, options, nil, limit)
 			}
 			watch := db.WatchPrefix
 			key := prefix
 			if len(args) > 0 {
 				watch = db.Watch
 				key = args[0]
+			}
+			if _, _, err := changelog.ParsePosition(from); err == nil { // only the feed reaches into the past
+				only := &feedFilter{database: a.conn.database, key: key, isPrefix: len(args) == 0}
+				return a.printFeed(ctx, db, options, only, limit)
 			}
 			w, err := watch(ctx, key, options...)
 			if err != nil {
@@ -80,7 +82,7 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 	}
 	f := cmd.Flags()
 	f.StringVar(&prefix, "prefix", "", "all keys that start with `PREFIX`, instead of one key")
-	f.StringVar(&from, "from", "", "continue behind `POSITION`, or for a key behind a version")
+	f.StringVar(&from, "from", "", "continue after `POSITION`, or for a key after a version")
 	f.StringVar(&since, "since", "", "start at "+timeFlagHelp)
 	f.IntVar(&limit, "limit", 0, "stop after `N` changes or transactions")
 	exclusive(cmd, "from", "since")

@@ -3,8 +3,10 @@ package clientcmd
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -13,18 +15,64 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit.
-func (a *app) printFeed(ctx context.Context, db *client.Client, options []client.Option, limit int) error {
+// printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit. only may be nil.
+func (a *app) printFeed(
+	ctx context.Context, db *client.Client, options []client.Option, only *feedFilter, limit int,
+) error {
 	feed, err := db.Feed(ctx, options...)
 	if err != nil {
 		return err
 	}
-	return printStream(feed.Transactions(ctx), limit, func(t *client.Transaction, n int) error {
+	transactions := feed.Transactions(ctx)
+	if only != nil {
+		transactions = only.apply(transactions)
+	}
+	return printStream(transactions, limit, func(t *client.Transaction, n int) error {
 		if a.json {
 			return a.printJSON(transactionJSON(t, feed.Position()))
 		}
 		return a.printTransaction(t, n)
 	})
+}
+
+// feedFilter selects the commands that involve a key or a prefix in one database.
+type feedFilter struct {
+	database int
+	key      string
+	isPrefix bool
+}
+
+func (f *feedFilter) apply(all iter.Seq2[client.Transaction, error]) iter.Seq2[client.Transaction, error] {
+	return func(yield func(client.Transaction, error) bool) {
+		for t, err := range all {
+			t.Commands = slices.DeleteFunc(t.Commands, func(c client.Command) bool { return !f.selects(&c) })
+			if err == nil && len(t.Commands) == 0 {
+				continue
+			}
+			if !yield(t, err) {
+				return
+			}
+		}
+	}
+}
+
+func (f *feedFilter) selects(c *client.Command) bool {
+	matches := func(key string) bool { return key == f.key || (f.isPrefix && strings.HasPrefix(key, f.key)) }
+	if c.Database == f.database {
+		return len(c.Keys) == 0 || slices.ContainsFunc(c.Keys, matches)
+	}
+	// A few commands reach into another database. Their options contain no other numbers.
+	isSelected := func(arg []byte) bool { return string(arg) == strconv.Itoa(f.database) }
+	switch c.Name() {
+	case "FLUSHALL":
+		return true
+	case "SWAPDB":
+		return slices.ContainsFunc(c.Args, isSelected)
+	case "MOVE", "COPY":
+		destination := c.Keys[len(c.Keys)-1]
+		return matches(destination) && slices.ContainsFunc(c.Args[1+len(c.Keys):], isSelected)
+	}
+	return false
 }
 
 // positionAt returns the position of the change feed just before the time of --since.
@@ -33,7 +81,7 @@ func (a *app) positionAt(ctx context.Context, since string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	past, _, err := a.openPast(ctx, "")
+	past, _, err := a.openPast(ctx, "", nil)
 	if err != nil {
 		return "", err
 	}

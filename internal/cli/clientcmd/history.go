@@ -76,12 +76,16 @@ needs --at.`,
 }
 
 func reachOf(past *undo.Past) *wire.ChangeLogStatus {
-	since, lacking := changelog.Reach(len(past.Ends), past.Spans)
+	partitions := max(len(past.Ends), past.Roots)
+	for _, span := range past.Spans {
+		partitions = max(partitions, span.Partition+1)
+	}
+	since, lacking := changelog.Reach(partitions, past.Spans)
 	return &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
 }
 
 func (a *app) listHistory(ctx context.Context, place string) error {
-	past, archived, err := a.openPast(ctx, place)
+	past, archived, err := a.openPast(ctx, place, nil)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// The most bytes of one change that history prints.
+// How many bytes of each change history prints.
 const (
 	changeBytesInText = 1 << 10
 	changeBytesInJSON = 64 << 10
@@ -42,7 +42,7 @@ func (a *app) listChanges(ctx context.Context, job *historyJob, key undo.Key) (e
 			return err
 		}
 	}
-	past, _, err := a.openPast(ctx, job.archive)
+	past, _, err := a.openPast(ctx, job.archive, &key)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (a *app) listChanges(ctx context.Context, job *historyJob, key undo.Key) (e
 		fmt.Fprintf(&out, "%s  %s\n", a.outStyle().dim(archive.FormatTime(c.Time)), changeText(&c, key))
 	}
 	if len(history.Changes) == 0 {
-		fmt.Fprintf(&out, "no changes of %.100q in database %d\n", key.Name, key.Database)
+		fmt.Fprintf(&out, "no changes to %.100q in database %d\n", key.Name, key.Database)
 	}
 	return a.printf("%s\n%s\n", &out, strings.Join(history.Notes(), "\n"))
 }
@@ -109,7 +109,7 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 	if err != nil {
 		return err
 	}
-	past, archived, err := a.openPast(ctx, job.archive)
+	past, archived, err := a.openPast(ctx, job.archive, &key)
 	if err != nil {
 		return err
 	}
@@ -152,9 +152,13 @@ func (a *app) printOldValue(key undo.Key, at time.Time, v *undo.Value) error {
 	}
 	if v.ExpireAt != 0 {
 		fields["expires"] = archive.FormatTime(v.ExpireAt)
-		state += ", and was to expire at " + archive.FormatTime(v.ExpireAt)
+		state += ", and was set to expire at " + archive.FormatTime(v.ExpireAt)
 	}
 	a.informf("at %s, the key %s", preciseTime(at), state)
+	if groups := len(v.Groups.Elements); groups > 0 {
+		fields["groups"] = json.RawMessage(appendJSON(nil, &v.Groups))
+		a.informf("it had %s: add --json to see positions and pending entries", countOf(groups, "consumer group"))
+	}
 	text := a.formatReply(v.Command, &v.Reply)
 	fields["value"] = json.RawMessage(text)
 	return a.printEither(string(text), fields)

@@ -11,7 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"slices"
+
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -202,6 +206,84 @@ func TestHistory_NamesGapsAndHidesWhatIsTooOld(t *testing.T) {
 		r.want("history k", "~reaches back to 20")
 		r.run(r.T, "history", "k", "--at", first).want(r.T, exitCondition, "", "~older than the setting history")
 		r.run(r.T, "changes", "--since", first).want(r.T, exitCondition, "", "~older than the setting history")
+	})
+}
+
+func TestHistory_PrintsTheGroupsOfAnOldStream(t *testing.T) {
+	withRecording(t, 1, 1, func(r recording) {
+		r.do("xadd k 1-1 f v", "xgroup create k workers 0", "xreadgroup group workers ann streams k >")
+		at := r.moment()
+		r.do("del k")
+		r.want("history k --json --at "+at, `~"groups":[{"name":"workers","last-delivered-id":"1-1"`)
+		r.want("history k --json --at "+at, `~"pending":[["1-1","ann"`)
+		r.run(r.T, "history", "k", "--at", at).want(r.T, exitOK, "1-1\nf\nv\n", "~1 consumer group")
+	})
+}
+
+func TestHistory_NeedsOnlyThePartitionOfTheKey(t *testing.T) {
+	withRecording(t, 5, 8, func(r recording) {
+		keys := strings.Split("abcdefghijklmnop", "")
+		time.Sleep(time.Minute) // until the replicas are spread over all nodes
+		for _, key := range keys {
+			r.do("set " + key + " v")
+		}
+		at := r.moment()
+		db := inprocess.Open(r.T, client.Options{Addresses: r.cluster.Addrs()})
+		topology, err := db.Topology(r.Context())
+		if err != nil {
+			r.Fatal(err)
+		}
+		addrs := r.cluster.Addrs()
+		replicas := topology.Partitions[0].Replicas
+		r.flags = []string{"--addr", topology.Nodes[replicas[0]].Address}
+		for _, node := range replicas[1:] {
+			if err := r.cluster.Stop(r.Context(), slices.Index(addrs, topology.Nodes[node].Address)); err != nil {
+				r.Fatal(err)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		readable := slices.IndexFunc(keys, func(key string) bool { return r.run(r.T, "get", key).code == exitOK })
+		if readable < 0 {
+			r.Fatal("no partition has kept its quorum")
+		}
+		key := keys[readable]
+		r.wantChanges(key, "SET "+key+" v")
+		r.want("history "+key+" --at "+at, "v\n")
+		if got := r.run(r.T, "history", ""); !strings.Contains(got.err, "partition 0: no leader") {
+			r.Errorf("the history of a key in slot 0 is %+v, want an error that names its partition", got)
+		}
+	})
+}
+
+func TestChanges_SinceFiltersByKeyOrPrefix(t *testing.T) {
+	withRecording(t, 1, 1, func(r recording) {
+		r.do("set a old")
+		since := " --since " + r.moment()
+		r.do("set b 1", "mset ab 2 c 3", "set a 4", "swapdb 1 2", "copy b a db 3", "move ab 3", "swapdb 3 4", "flushall")
+		r.want("changes a --limit 1"+since, "1\t0\tSET\ta\t4\n")
+		r.want("changes --prefix a --limit 2"+since, "1\t0\tSET\tab\t2\n2\t0\tSET\ta\t4\n")
+		r.want("select 3\nchanges --prefix a --limit 4"+since,
+			"OK\n1\t0\tCOPY\tb\ta\tdb\t3\n2\t0\tMOVE\tab\t3\n3\t-\tSWAPDB\t3\t4\n4\t-\tFLUSHALL\n")
+
+		var first feedLine
+		if err := json.Unmarshal([]byte(r.do("changes --prefix a --json --limit 1"+since)), &first); err != nil {
+			r.Fatal(err)
+		}
+		r.want("changes --prefix a --limit 1 --from "+first.Position, "1\t0\tSET\ta\t4\n")
+	})
+}
+
+func TestUndo_OfAKeyChecksTheTimeOfAFormerStandby(t *testing.T) {
+	withRecording(t, 1, 4, func(r recording) {
+		state := fmt.Sprintf(`'{"complete_ms":%d}'`, time.Now().Add(15*time.Second).UnixMilli())
+		r.do("mset a late b late " + changelog.StandbyKey + " " + state)
+		to := r.moment()
+		r.do("del a b " + changelog.StandbyKey)  // as a promotion does
+		for _, key := range []string{"a", "b"} { // in different partitions
+			if got := r.run(r.T, "undo", "--key", key, "--to", to); !strings.Contains(got.err, "log of a standby") {
+				r.Errorf("undo --key %s: got %+v, want a refusal", key, got)
+			}
+		}
 	})
 }
 

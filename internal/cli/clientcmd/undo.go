@@ -185,7 +185,7 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 }
 
 func (a *app) undo(ctx context.Context, job *undoJob) error {
-	past, archived, err := a.openPast(ctx, job.archive)
+	past, archived, err := a.openPast(ctx, job.archive, job.only.Key)
 	if err != nil {
 		return err
 	}

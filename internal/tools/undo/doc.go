@@ -34,7 +34,7 @@
 //
 // Past.History lists the changes of a key, and Plan.Value returns its value. A key has the same slot in all databases,
 // so History reads only its partition, and that partition's ancestors up to their splits. So does the plan for a time
-// with Target.Only. History continues after a gap, and reports it.
+// with Target.Only, except for the check for a former standby. History continues after a gap, and reports it.
 //
 // # The age of a target
 //

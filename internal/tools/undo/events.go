@@ -37,12 +37,17 @@ func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event:
 const requestWithin = 15 * time.Second
 
 // Events returns the flushes and swaps in the change log, oldest first.
-func (p *Past) Events(ctx context.Context) ([]Event, error) { return p.newestEvents(ctx, math.MaxInt) }
+func (p *Past) Events(ctx context.Context) ([]Event, error) {
+	if err := p.loadEnds(ctx); err != nil {
+		return nil, err
+	}
+	return p.newestEvents(ctx, p.Ends[0].Index, math.MaxInt)
+}
 
-// newestEvents is Events with a limit on their number.
-func (p *Past) newestEvents(ctx context.Context, limit int) (events []Event, err error) {
+// newestEvents returns at most limit events. end is the last index of partition 0.
+func (p *Past) newestEvents(ctx context.Context, end uint64, limit int) (events []Event, err error) {
 	// Each flush and swap has a record in partition 0.
-	for after, ok := p.spanFrom(0, 0); ok && after < p.Ends[0].Index; {
+	for after, ok := p.spanFrom(0, 0); ok && after < end; {
 		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*changelog.GapError](err); gap || (err == nil && page.Last == after) {
 			for i := range events {

@@ -63,7 +63,8 @@ func (h *History) Notes() []string {
 			archive.FormatTime(gap.From), archive.FormatTime(gap.To)))
 	}
 	if h.Omitted > 0 {
-		notes = append(notes, fmt.Sprintf("the list has the newest %d of %d changes: see vega-client history --limit",
+		notes = append(notes, fmt.Sprintf(
+			"showing the newest %d of %d changes; vega-client history KEY --limit 0 lists all",
 			len(h.Changes), len(h.Changes)+h.Omitted))
 	}
 	return notes
@@ -74,9 +75,9 @@ func (h *History) Notes() []string {
 func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History, error) {
 	cluster, ok := p.Source.(*running)
 	if !ok {
-		return nil, errors.New("only a running server lists the changes of a key: an archive needs --at")
+		return nil, errors.New("listing a key's changes needs a running server; with an archive, use --at")
 	}
-	spans, err := cluster.spansOf(ctx, key)
+	spans, err := cluster.spansOf(ctx, key, p.Roots)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +94,7 @@ func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History
 		s.Since = max(s.Since, s.Gaps[0].To)
 		s.Gaps = s.Gaps[1:]
 	}
-	return &s.History, p.addEvents(ctx, s.Changes)
+	return &s.History, p.addEvents(ctx, cluster, s.Changes)
 }
 
 // historySearch is the state of one call of Past.History.
@@ -240,12 +241,19 @@ func copyArgs(args [][]byte, room int) (copied [][]byte, omitted int) {
 const maxHistoryEvents = 1000
 
 // addEvents sets Change.Event. Only partition 0 has the ids of events, and knows of flushes in scripts.
-func (p *Past) addEvents(ctx context.Context, changes []Change) error {
+func (p *Past) addEvents(ctx context.Context, cluster *running, changes []Change) error {
 	mayBeEvent := func(c Change) bool { return c.record.IsEvent() || len(c.record.Batch.Members) >= p.Roots }
 	if !slices.ContainsFunc(changes, mayBeEvent) {
 		return nil
 	}
-	events, err := p.newestEvents(ctx, maxHistoryEvents)
+	end, err := cluster.endOf(ctx, 0)
+	if errors.Is(err, errNoLeader) {
+		return nil // the list is complete without the ids and users
+	}
+	if err != nil {
+		return err
+	}
+	events, err := p.newestEvents(ctx, end.Index, maxHistoryEvents)
 	for i, c := range changes {
 		if !mayBeEvent(c) {
 			continue

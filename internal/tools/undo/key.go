@@ -3,10 +3,10 @@ package undo
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -19,60 +19,86 @@ type Key struct {
 	Name     string
 }
 
-// Stored returns the key as the tables and the records have it.
+// Stored returns the key in the form that tables and records use.
 func (k Key) Stored() []byte { return database.AppendKey(nil, k.Database, []byte(k.Name)) }
 
 // topologyPause is the wait for a topology that includes the latest split.
 const topologyPause = 100 * time.Millisecond
 
-// spansOf returns the parts of the logs that can have changes of a key, oldest first. Each one but the last ends with
-// the split that has passed the key to the next partition. Whether the nodes still have the records does not matter.
-func (r *running) spansOf(ctx context.Context, key Key) ([]changelog.Span, error) {
+var errNoLeader = errors.New("no leader answers: see vega-client cluster status")
+
+// endOf returns the end of a partition's log. It waits for a failover, but not for a lost quorum.
+func (r *running) endOf(ctx context.Context, partition int) (changelog.End, error) {
+	limited, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	ends, err := r.EndsOf(limited, []int{partition})
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = fmt.Errorf("partition %d: %w", partition, errNoLeader)
+	}
+	return ends[0], err
+}
+
+// spansOf returns the parts of the logs that can contain changes of a key, oldest first. Each one but the last ends
+// with the split that moved the key to the next partition. Whether the nodes still have the records does not matter.
+// roots is the number of partitions before the first split.
+func (r *running) spansOf(ctx context.Context, key Key, roots int) (spans []changelog.Span, err error) {
 	slot := int(ring.Slot(key.Stored()))
+	candidates := make([]changelog.Cursor, roots)
+	for number := range candidates {
+		candidates[number].Partition = number
+	}
+	for {
+		start, found, err := r.ownerOf(ctx, slot, candidates)
+		if err != nil || !found {
+			return spans, err
+		}
+		end, err := r.endOf(ctx, start.Partition)
+		if err != nil {
+			return nil, err
+		}
+		if len(spans) > 0 {
+			spans[len(spans)-1].Last = start.Index
+		}
+		spans = append(spans, changelog.Span{Partition: start.Partition, After: start.Index, Last: end.Index})
+		candidates = end.Children
+	}
+}
+
+// ownerOf returns the one of some sibling partitions that was created with a slot. A partition's first slot never
+// changes, so it is the last one that starts at or before that slot.
+func (r *running) ownerOf(
+	ctx context.Context, slot int, siblings []changelog.Cursor,
+) (owner changelog.Cursor, found bool, err error) {
+	closest := -1
+	for _, sibling := range siblings {
+		first, err := r.firstSlot(ctx, sibling.Partition)
+		if err != nil {
+			return owner, false, err
+		}
+		if closest < first && first <= slot {
+			closest = first
+			owner = sibling
+		}
+	}
+	return owner, closest >= 0, nil
+}
+
+// firstSlot waits until the topology includes a partition, and returns its first slot.
+func (r *running) firstSlot(ctx context.Context, partition int) (int, error) {
 	for {
 		t, err := r.db.Topology(ctx)
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
-		var numbers []int
-		for number, p := range t.Partitions {
-			if p.FirstSlot <= p.LastSlot {
-				numbers = append(numbers, number)
-			}
-		}
-		ends, err := r.EndsOf(ctx, numbers)
-		if err != nil {
-			return nil, err
-		}
-		unknown := func(child changelog.Cursor) bool { return !slices.Contains(numbers, child.Partition) }
-		for _, end := range ends {
-			if hasSlot(t.Partitions[end.Partition], slot) && !slices.ContainsFunc(end.Children, unknown) {
-				return spansUpTo(end.Cursor, ends), nil
+		if partition < len(t.Partitions) {
+			if p := t.Partitions[partition]; p.FirstSlot <= p.LastSlot {
+				return p.FirstSlot, nil
 			}
 		}
 		if !timeutil.Sleep(ctx, topologyPause) {
-			return nil, ctx.Err()
+			return 0, ctx.Err()
 		}
 	}
-}
-
-func hasSlot(p client.TopologyPartition, slot int) bool {
-	return p.FirstSlot <= slot && slot <= p.LastSlot
-}
-
-// spansUpTo returns the log of a partition up to a cursor, preceded by those of its ancestors up to their splits.
-func spansUpTo(last changelog.Cursor, ends []changelog.End) []changelog.Span {
-	span := changelog.Span{Partition: last.Partition, Last: last.Index}
-	for _, parent := range ends {
-		for _, child := range parent.Children {
-			if child.Partition == last.Partition {
-				span.After = child.Index
-				split := changelog.Cursor{Partition: parent.Partition, Index: child.Index}
-				return append(spansUpTo(split, ends), span)
-			}
-		}
-	}
-	return []changelog.Span{span}
 }
 
 // fromNewestBase returns the newest base snapshot within the spans of a key that is not after the target, and the
@@ -119,8 +145,8 @@ func (p *Past) eachRecord(
 	return nil
 }
 
-// plansKeyAlone reports whether planKey can serve a target. A standby needs all partitions: see checkStandby.
-func (r *running) plansKeyAlone(ctx context.Context, target Target) bool {
+// canPlanKey reports whether planKey can serve a target. A standby needs all partitions: see checkStandby.
+func (r *running) canPlanKey(ctx context.Context, target Target) bool {
 	if target.key == nil || target.event != 0 {
 		return false
 	}
@@ -131,7 +157,7 @@ func (r *running) plansKeyAlone(ctx context.Context, target Target) bool {
 // planKey is Plan for a single key and a time. One key cannot show a torn transaction, so the plan leaves out the
 // partitions that never had the key. It includes exactly the changes that History lists up to that time.
 func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*Plan, error) {
-	spans, err := cluster.spansOf(ctx, *target.key)
+	spans, err := cluster.spansOf(ctx, *target.key, p.Roots)
 	if err != nil {
 		return nil, err
 	}
@@ -141,12 +167,15 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 		plan.Time = time.UnixMilli(base.Time)
 	}
 	timeline := base.Timeline
+	var hasRecords, hasBatches bool
 	for _, span := range spans {
 		cut := changelog.Cursor{Partition: span.Partition, Index: span.After}
 		err := p.eachRecord(ctx, span, timeline, func(r *changelog.Record) error {
 			if target.excludes(span.Partition, r) {
 				return errFound
 			}
+			hasRecords = true
+			hasBatches = hasBatches || len(r.Batch.Members) > 0
 			cut.Index = r.Index
 			plan.Time = time.UnixMilli(r.Time)
 			return nil
@@ -161,5 +190,26 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 		timeline = 0
 	}
 	slices.SortFunc(plan.Cut, func(a, b changelog.Cursor) int { return a.Partition - b.Partition })
+	// A standby applies each write in a batch with its state. A base snapshot does not show how it was written.
+	if hasBatches || (!hasRecords && base.Index > 0) {
+		return plan, plan.checkFormerStandby(ctx, cluster)
+	}
 	return plan, nil
+}
+
+// checkFormerStandby applies checkStandby to the plan for a single key, because the cluster may have been promoted
+// since the target. Few clusters were, so the check is skipped if the partition with the state cannot be read.
+func (p *Plan) checkFormerStandby(ctx context.Context, cluster *running) error {
+	state := Key{Name: changelog.StandbyKey}
+	if *p.target.key == state {
+		return nil
+	}
+	other, err := p.past.planKey(ctx, cluster, p.target.Only(&state))
+	if err == nil && !slices.Equal(other.Cut, p.Cut) { // otherwise, replaying p does the check
+		_, err = other.Value(ctx, state, 2)
+	}
+	if _, gap := errors.AsType[*changelog.GapError](err); gap || errors.Is(err, errNoLeader) {
+		return nil
+	}
+	return err
 }

@@ -44,6 +44,16 @@ type Past struct {
 
 // Open lists the snapshots and records on all nodes of a cluster. The user must be an administrator.
 func Open(ctx context.Context, db *client.Client) (*Past, error) {
+	p, err := OpenForKey(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	return p, p.loadEnds(ctx)
+}
+
+// OpenForKey is Open for questions about a single key. It leaves Ends empty until a plan needs them, so it does not
+// wait for the leaders of all partitions.
+func OpenForKey(ctx context.Context, db *client.Client) (*Past, error) {
 	p := &Past{}
 	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: p.hasGapAfter}
 	source := &running{changelog.OpenHistory(db, o), db}
@@ -52,11 +62,14 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	p.events = changelog.OpenHistory(db, o)
 	var err error
 	p.Inventory, err = source.inventory(ctx)
-	if err != nil {
-		return nil, err
-	}
-	p.Ends, err = source.Ends(ctx)
 	return p, err
+}
+
+func (p *Past) loadEnds(ctx context.Context) (err error) {
+	if cluster, ok := p.Source.(*running); ok && p.Ends == nil {
+		p.Ends, err = cluster.Ends(ctx)
+	}
+	return err
 }
 
 // inventory joins the inventories of the nodes that answer.

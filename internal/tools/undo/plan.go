@@ -64,8 +64,11 @@ type Plan struct {
 
 // Plan finds the cut for a target. If the change log does not reach it, the error is a *changelog.GapError.
 func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
-	if cluster, ok := p.Source.(*running); ok && cluster.plansKeyAlone(ctx, target) {
+	if cluster, ok := p.Source.(*running); ok && cluster.canPlanKey(ctx, target) {
 		return p.planKey(ctx, cluster, target)
+	}
+	if err := p.loadEnds(ctx); err != nil {
+		return nil, err
 	}
 	left := p.candidates(target)
 	for {

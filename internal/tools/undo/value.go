@@ -17,6 +17,7 @@ type Value struct {
 	ExpireAt int64         // unix ms; 0: never
 	Command  *command.Spec // that reads a whole value of the type, such as HGETALL
 	Reply    resp.Value    // of Command
+	Groups   resp.Value    // the consumer groups of a stream, as in XINFO STREAM FULL
 }
 
 // Value returns the value of a key in the state. Keys and fields expire by the time of the target. protocol is the
@@ -58,19 +59,30 @@ func (k lockedKey) read(key []byte, protocol int) (Value, error) {
 		return absent, nil
 	}
 	t := types.Table().TypeOf(e.Kind)
-	args := slices.Insert(readCommand(t), 1, key)
-	spec, err := types.Table().Resolve(args)
-	if err != nil {
-		return absent, err
-	}
-	out := resp.Writer{Proto: protocol}
-	new(command.Call).Read(spec, args, &out, k, k.now, 0)
-	reply, err := resp.ParseValue(out.Buf)
+	spec, reply, err := k.execute(slices.Insert(readCommand(t), 1, key), protocol)
 	allFieldsExpired := e.Kind == store.KindHash && len(reply.Elements) == 0
 	if err != nil || allFieldsExpired {
 		return absent, err
 	}
-	return Value{Type: t.Name, ExpireAt: e.ExpireAt, Command: spec, Reply: reply}, nil
+	v := Value{Type: t.Name, ExpireAt: e.ExpireAt, Command: spec, Reply: reply}
+	if e.Kind == store.KindStream {
+		_, reply, err = k.execute(resp.Args("XINFO", "STREAM", string(key), "FULL", "COUNT", "0"), protocol)
+		if n := len(reply.Elements); n > 0 {
+			v.Groups = reply.Elements[n-1]
+		}
+	}
+	return v, err
+}
+
+func (k lockedKey) execute(args [][]byte, protocol int) (*command.Spec, resp.Value, error) {
+	spec, err := types.Table().Resolve(args)
+	if err != nil {
+		return nil, resp.Value{}, err
+	}
+	out := resp.Writer{Proto: protocol}
+	new(command.Call).Read(spec, args, &out, k, k.now, 0)
+	reply, err := resp.ParseValue(out.Buf)
+	return spec, reply, err
 }
 
 // readCommand returns the command that shows a whole value, without its key.
