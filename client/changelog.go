@@ -66,10 +66,7 @@ func (h *historyReader) expect(cluster string) error {
 // Read implements changelog.Source. A gap is also ErrCompacted.
 func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
 	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.WaitMs), After: after}
-	encoded, err := h.fetch(ctx, h.Flags, body)
-	if err == nil {
-		page, err = changelog.DecodePage(encoded)
-	}
+	page, err = h.readPage(ctx, body)
 	// Only the leader surely knows the timelines. They also tell a fork from a gap.
 	if len(page.Lineage) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
 		ends, failure := h.EndsOf(ctx, []int{partition})
@@ -178,18 +175,69 @@ func (h *historyReader) Newest(ctx context.Context) (changelog.Position, error) 
 	return m.Position(), nil
 }
 
+func (h *historyReader) readPage(ctx context.Context, body wire.HistoryBody) (changelog.Page, error) {
+	if !h.Lazy {
+		encoded, err := h.fetch(ctx, h.Flags, body)
+		if err != nil {
+			return changelog.Page{}, err
+		}
+		return changelog.DecodePage(encoded)
+	}
+	first, err := h.fetchPiece(ctx, h.Flags, body)
+	if err != nil {
+		return changelog.Page{}, err
+	}
+	if uint64(len(first.Data)) >= first.Size {
+		return changelog.DecodePage(first.Data)
+	}
+	fetch := func(offset int64) (wire.HistoryPiece, error) {
+		body.Offset = uint64(offset)
+		return h.fetchPiece(ctx, h.Flags, body)
+	}
+	return changelog.DecodePageLazily(&remotePage{fetch: fetch, piece: first.Data}, 0, int64(first.Size))
+}
+
+// remotePage reads a large page, and holds one piece of it at a time. It is not safe for concurrent use.
+type remotePage struct {
+	fetch func(offset int64) (wire.HistoryPiece, error)
+	piece []byte
+	start int64 // the offset of piece
+}
+
+func (p *remotePage) ReadAt(b []byte, offset int64) (n int, err error) {
+	for n < len(b) {
+		at := offset + int64(n)
+		if at < p.start || at >= p.start+int64(len(p.piece)) {
+			next, err := p.fetch(at)
+			if err != nil {
+				return n, err
+			}
+			p.piece = next.Data
+			p.start = at
+		}
+		n += copy(b[n:], p.piece[at-p.start:])
+	}
+	return n, nil
+}
+
+func (h *historyReader) fetchPiece(
+	ctx context.Context, flags uint8, body wire.HistoryBody,
+) (piece wire.HistoryPiece, err error) {
+	reply, err := h.ask(ctx, flags, body)
+	if err != nil {
+		return piece, err
+	}
+	if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
+		return piece, changeLogError(wire.ProtocolError, "the reply is damaged")
+	}
+	return piece, h.expect(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
+}
+
 // fetch returns all pieces of a reply.
 func (h *historyReader) fetch(ctx context.Context, flags uint8, body wire.HistoryBody) (all []byte, err error) {
 	for {
-		reply, err := h.ask(ctx, flags, body)
+		piece, err := h.fetchPiece(ctx, flags, body)
 		if err != nil {
-			return nil, err
-		}
-		var piece wire.HistoryPiece
-		if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
-			return nil, changeLogError(wire.ProtocolError, "the reply is damaged")
-		}
-		if err := h.expect(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2])); err != nil {
 			return nil, err
 		}
 		if all == nil {

@@ -10,6 +10,7 @@ import (
 type HistoryOptions struct {
 	Flags  uint8 // wire.HistoryCommands, wire.HistoryConfirm
 	WaitMs int64 // for the first record of a page; 0: Read does not wait
+	Lazy   bool  // Read may set Record.Unread, which is valid until its context ends
 	// KnownGap reports whether the caller expects a gap after an index. Read then does not wait for nodes that
 	// are down.
 	KnownGap func(partition int, after uint64) bool

@@ -36,6 +36,7 @@ func withRecording(t *testing.T, nodes, partitions int, test func(r recording)) 
 		cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
 			c.Partitions = partitions
 			c.History = 5 * time.Minute
+			c.MaxValueBytes = 4 << 20
 		})
 		test(recording{t, world{flags: []string{"--addr", cluster.Addrs()[0]}}, cluster})
 	})
@@ -251,6 +252,29 @@ func TestHistory_NeedsOnlyThePartitionOfTheKey(t *testing.T) {
 		r.want("history "+key+" --at "+at, "v\n")
 		if got := r.run(r.T, "history", ""); !strings.Contains(got.err, "partition 0: no leader") {
 			r.Errorf("the history of a key in slot 0 is %+v, want an error that names its partition", got)
+		}
+	})
+}
+
+func TestHistory_SkimsLargeRecordsInBoundedMemory(t *testing.T) {
+	withRecording(t, 1, 1, func(r recording) {
+		const write = `eval "redis.call('SET', 'large', string.rep('xyz', 1e6)) redis.call('SET', ARGV[1], 2)" 0 `
+		r.do("set k 1", write+"other", write+"k", "set k 3")
+		at := r.moment()
+		r.do("flushall")
+		r.wantChanges("k", "SET k 1; SET k 2; SET k 3; FLUSHALL")
+		if r.do("history large --at "+at) != strings.Repeat("xyz", 1e6)+"\n" {
+			r.Error("the large value differs")
+		}
+
+		past, err := undo.OpenForKey(r.Context(), inprocess.Open(r.T, client.Options{Addresses: r.cluster.Addrs()}))
+		if err != nil {
+			r.Fatal(err)
+		}
+		limits := undo.HistoryOptions{MaxChanges: 10, MaxArgBytes: 10, MaxRecordBytes: 2e6}
+		h, err := past.History(r.Context(), undo.Key{Name: "k"}, limits)
+		if err != nil || len(h.Changes) != 4 || h.Changes[1].Args != nil || h.Changes[1].OmittedBytes < 3e6 {
+			r.Errorf("History() = %+v, %v, want four changes, the second one only with its size", h, err)
 		}
 	})
 }

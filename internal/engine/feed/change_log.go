@@ -72,7 +72,7 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	}
 	large := &h.large
 	key := pageKey{h.Partition, h.After, h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)}
-	var all []byte
+	var all *encodedPage
 	if h.Offset > 0 {
 		all = large.find(key)
 	}
@@ -81,9 +81,13 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 			return piece, err
 		}
 	}
-	piece = wire.HistoryPiece{Size: uint64(len(all)), Data: all[min(h.Offset, uint64(len(all))):]}
-	if len(piece.Data) > changeLogPieceBytes {
-		piece.Data = piece.Data[:changeLogPieceBytes]
+	piece.Size = all.size()
+	piece.Data, err = all.pieceAt(h.Offset)
+	if err != nil { // another replica may still have the file
+		large.drop(key)
+		return piece, &changelog.GapError{Partition: h.partition.Number, After: h.After}
+	}
+	if h.Offset+uint64(len(piece.Data)) < piece.Size {
 		large.keep(key, all)
 	} else if h.Offset > 0 {
 		large.drop(key)
@@ -93,16 +97,17 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 
 // content returns the encoded inventory, end of the log, or page, as the flags say. A page is larger than
 // maxBytes only if it has a single record.
-func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
+func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	if h.flags&wire.HistoryInventory != 0 {
-		return h.inventory()
+		inventory, err := h.inventory()
+		return &encodedPage{start: inventory}, err
 	}
 	if h.flags&wire.HistoryEnd != 0 {
 		if _, err := h.confirm(); err != nil {
 			return nil, err
 		}
 		_, end, err := h.partition.ChangeLog()
-		return end.Append(nil), err
+		return &encodedPage{start: end.Append(nil)}, err
 	}
 	page, err := h.page()
 	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 })
@@ -113,23 +118,47 @@ func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
 		h.onlyEvents(&page)
 	}
 	if err == nil && h.flags&wire.HistoryCommands != 0 {
-		err = redo.AsCommands(h.data.Commands, &page)
+		err = h.asCommands(&page)
 	}
 	if err != nil {
 		return nil, err
 	}
+	if at := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return r.Unread != nil }); at >= 0 {
+		truncate(&page, max(at, 1))
+		if r := page.Records[0]; at == 0 {
+			page.Records = nil
+			return &encodedPage{r.AppendHead(page.Append(nil), int(r.Unread.Size())), r.Unread}, nil
+		}
+	}
 	encoded := page.Append(nil)
 	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > maxBytes || h.Offset > 0); {
 		n = max(n/2, 1)
-		page.Last = page.Records[n-1].Index
-		page.Complete = 0
-		page.Records = page.Records[:n]
+		truncate(&page, n)
 		encoded = page.Append(encoded[:0])
 		if n == 1 {
 			break
 		}
 	}
-	return encoded, nil
+	return &encodedPage{start: encoded}, nil
+}
+
+// truncate keeps the first n records of a page.
+func truncate(page *changelog.Page, n int) {
+	page.Last = page.Records[n-1].Index
+	page.Complete = 0
+	page.Records = page.Records[:n]
+}
+
+// isLazy reports whether large records are sent straight from their file. Undo and history must work on a full node.
+func (h *changeLogReader) isLazy() bool { return h.flags&wire.HistoryUndo != 0 }
+
+func (h *changeLogReader) asCommands(page *changelog.Page) error {
+	for i := range page.Records {
+		if err := page.Records[i].Load(); err != nil {
+			return err
+		}
+	}
+	return redo.AsCommands(h.data.Commands, page)
 }
 
 // page returns the records after the index. If there are none, it waits for the first one.
@@ -139,7 +168,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryHere != 0 {
-		page, _, err := h.partition.ReadChangeLog(h.After)
+		page, _, err := h.partition.ReadChangeLog(h.After, h.isLazy())
 		if err == nil && page.Last == h.After {
 			err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
 		}
@@ -152,7 +181,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryConfirm == 0 {
-		if page, _, err := h.partition.ReadChangeLog(h.After); err != nil || page.Last > h.After {
+		if page, _, err := h.partition.ReadChangeLog(h.After, h.isLazy()); err != nil || page.Last > h.After {
 			return page, err
 		}
 	}
@@ -164,7 +193,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	if _, end, _ = h.partition.ChangeLog(); end.Index < h.After {
 		return changelog.Page{}, errAhead
 	}
-	page, atEnd, err := h.partition.ReadChangeLog(h.After)
+	page, atEnd, err := h.partition.ReadChangeLog(h.After, h.isLazy())
 	if atEnd {
 		page.Complete = complete
 	}

@@ -1,8 +1,11 @@
 package feed
 
 import (
+	"io"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 const (
@@ -12,6 +15,32 @@ const (
 	keptPagesBytes = 256 << 20
 	keptPageTime   = 10 * time.Second // a page stays so long after its last use
 )
+
+// encodedPage is the content of a reply to HISTORY.
+type encodedPage struct {
+	start []byte
+	rest  *io.SectionReader // the ops of a large record, still in their file; may be nil
+}
+
+func (p *encodedPage) size() uint64 {
+	if p.rest == nil {
+		return uint64(len(p.start))
+	}
+	return uint64(len(p.start)) + uint64(p.rest.Size())
+}
+
+func (p *encodedPage) pieceAt(offset uint64) ([]byte, error) {
+	from := int64(min(offset, p.size()))
+	start := p.start[min(from, int64(len(p.start))):]
+	left := int64(p.size()) - from
+	if p.rest == nil || left == 0 {
+		return start[:min(len(start), changeLogPieceBytes)], nil
+	}
+	piece := make([]byte, min(left, changelog.LargeOpsBytes))
+	copied := copy(piece, start)
+	_, err := p.rest.ReadAt(piece[copied:], max(from-int64(len(p.start)), 0))
+	return piece, err
+}
 
 // largePages keeps the encoded pages of which clients are reading pieces, so that each is built only once.
 type largePages struct {
@@ -27,12 +56,12 @@ type pageKey struct {
 }
 
 type keptPage struct {
-	encoded []byte
+	encoded *encodedPage
 	expiry  *time.Timer
 }
 
 // find returns a page, or nil if it is not kept.
-func (l *largePages) find(key pageKey) []byte {
+func (l *largePages) find(key pageKey) *encodedPage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	page := l.pages[key]
@@ -44,17 +73,17 @@ func (l *largePages) find(key pageKey) []byte {
 }
 
 // keep adds a page, unless that would exceed keptPagesBytes.
-func (l *largePages) keep(key pageKey, encoded []byte) {
+func (l *largePages) keep(key pageKey, encoded *encodedPage) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded) > keptPagesBytes) {
+	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded.start) > keptPagesBytes) {
 		return
 	}
 	if l.pages == nil {
 		l.pages = map[pageKey]*keptPage{}
 	}
 	l.pages[key] = &keptPage{encoded, time.AfterFunc(keptPageTime, func() { l.drop(key) })}
-	l.bytes += len(encoded)
+	l.bytes += len(encoded.start)
 }
 
 func (l *largePages) drop(key pageKey) {
@@ -62,7 +91,7 @@ func (l *largePages) drop(key pageKey) {
 	defer l.mu.Unlock()
 	if page := l.pages[key]; page != nil {
 		page.expiry.Stop()
-		l.bytes -= len(page.encoded)
+		l.bytes -= len(page.encoded.start)
 		delete(l.pages, key)
 	}
 }

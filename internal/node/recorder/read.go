@@ -1,9 +1,11 @@
 package recorder
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"sort"
 
@@ -57,6 +59,17 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 // the log yet. If the change log ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
 // higher, or the error is a *changelog.GapError. atEnd is true if the page has all that was recorded before.
 func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) {
+	return t.read(after, changelog.ReadBlock)
+}
+
+// ReadLazily is Read, but leaves large ops in the file: see changelog.Record.Unread.
+func (t *Track) ReadLazily(after uint64) (page changelog.Page, atEnd bool, err error) {
+	return t.read(after, changelog.ReadBlockLazily)
+}
+
+type blockReader func(r io.ReaderAt, offset, size int64) (p changelog.Page, next int64, err error)
+
+func (t *Track) read(after uint64, readBlock blockReader) (page changelog.Page, atEnd bool, err error) {
 	t.lockToFlush()
 	defer t.io.Unlock()
 	page = changelog.Page{After: after, Last: after}
@@ -66,7 +79,7 @@ func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) 
 	}
 	if at := slices.IndexFunc(t.files, func(f *file) bool { return after < f.last }); at >= 0 {
 		f := t.files[at]
-		if err := t.readFile(f, &page); err != nil && page.Last == after {
+		if err := t.readFile(f, &page, readBlock); err != nil && page.Last == after {
 			t.r.countGap(t.partition, fmt.Errorf("read %s: %w", t.r.path(f.name), err))
 		}
 	}
@@ -77,7 +90,7 @@ func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) 
 }
 
 // readFile extends an empty page by blocks of a file, unless a change between the two is missing. t.io is held.
-func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
+func (t *Track) readFile(f *file, page *changelog.Page, readBlock blockReader) (err error) {
 	in, err := t.r.FS.Open(t.r.path(f.name))
 	if err != nil {
 		return err
@@ -86,7 +99,7 @@ func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
 	first, err := f.locate(in, max(page.After, f.name.After))
 	for offset := first; err == nil && page.Last < f.last && offset-first < pageBytes; {
 		var block changelog.Page
-		if block, offset, err = changelog.ReadBlock(in, offset, f.size); err != nil {
+		if block, offset, err = readBlock(in, offset, f.size); err != nil {
 			break
 		}
 		isFirst := page.Last == page.After
@@ -99,10 +112,37 @@ func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
 			return changelog.ErrDamaged
 		}
 		block.Skip(page.Last)
+		for i := range block.Records {
+			if r := &block.Records[i]; r.Unread != nil {
+				_, start, length := r.Unread.Outer()
+				r.Unread = io.NewSectionReader(fileReader{t, f}, start, length)
+			}
+		}
 		page.Records = append(page.Records, block.Records...)
 		page.Last = block.Last
 	}
 	return err
+}
+
+// fileReader opens a file for each read, because the track may rename or delete it in between.
+type fileReader struct {
+	track *Track
+	file  *file
+}
+
+func (r fileReader) ReadAt(b []byte, offset int64) (int, error) {
+	t := r.track
+	t.io.Lock()
+	defer t.io.Unlock()
+	if !slices.Contains(t.files, r.file) {
+		return 0, fs.ErrNotExist
+	}
+	in, err := t.r.FS.Open(t.r.path(r.file.name))
+	if err != nil {
+		return 0, err
+	}
+	n, err := in.ReadAt(b, offset)
+	return n, cmp.Or(err, in.Close())
 }
 
 // Range is a part of a change log without a gap: the indexes above After, up to Last.

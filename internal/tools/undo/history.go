@@ -1,10 +1,12 @@
 package undo
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -23,6 +26,8 @@ type HistoryOptions struct {
 	Since       time.Time // zero: as far back as the setting history allows
 	MaxChanges  int       // the newest ones are kept
 	MaxArgBytes int       // of each change
+	// A record above MaxRecordBytes is only searched for the name of the key. 0: no limit.
+	MaxRecordBytes int64
 }
 
 // History lists the changes of a key. Its times are log times in unix ms.
@@ -36,8 +41,8 @@ type History struct {
 // Change is a command of the change feed.
 type Change struct {
 	Time         int64    `json:"time_ms"`
-	Database     int      `json:"db"` // for MOVE and COPY, that of the source
-	Args         [][]byte `json:"args"`
+	Database     int      `json:"db"`            // for MOVE and COPY, that of the source
+	Args         [][]byte `json:"args"`          // nil: a record above MaxRecordBytes may have changed the key
 	OmittedBytes int      `json:"omitted_bytes"` // beyond MaxArgBytes
 	Event        *Event   `json:"event"`         // the flush or swap of the same transaction, if it is known
 
@@ -71,7 +76,7 @@ func (h *History) Notes() []string {
 }
 
 // History returns the changes of a key, with the flushes and swaps of its database. It returns none that is older
-// than the setting history allows. Besides the result, it holds one page of records in memory.
+// than the setting history allows. Besides the result, it holds one page or large record in memory.
 func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History, error) {
 	cluster, ok := p.Source.(*running)
 	if !ok {
@@ -112,8 +117,10 @@ type historySearch struct {
 // readSpan searches a span, and continues after each gap.
 func (s *historySearch) readSpan(ctx context.Context, cluster *running, span changelog.Span) error {
 	visit := func(r *changelog.Record) error { return s.visit(span.Partition, r) }
+	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: s.past.hasGapAfter, Lazy: true}
+	source := changelog.OpenHistory(cluster.db, o)
 	for {
-		err := s.past.eachRecord(ctx, span, 0, visit)
+		err := eachRecord(ctx, source, span, 0, visit)
 		gap, ok := errors.AsType[*changelog.GapError](err)
 		if !ok {
 			return err
@@ -155,6 +162,12 @@ func (s *historySearch) visit(partition int, r *changelog.Record) error {
 	if r.Time < s.Since {
 		return nil
 	}
+	if limit := s.options.MaxRecordBytes; limit > 0 && r.Unread != nil && r.Unread.Size() > limit {
+		return s.skim(partition, *r)
+	}
+	if err := r.Load(); err != nil {
+		return err
+	}
 	for ops := r.Ops; len(ops) > 0; {
 		rest, err := s.effect.Decode(ops)
 		if err == nil && s.changesKey(&s.effect) {
@@ -165,6 +178,30 @@ func (s *historySearch) visit(partition int, r *changelog.Record) error {
 		}
 		ops = rest
 	}
+	return nil
+}
+
+// skim searches a record for the name of the key, one chunk at a time.
+func (s *historySearch) skim(partition int, r changelog.Record) error {
+	const chunkBytes = 256 << 10
+	name := command.AppendBytes(nil, s.stored)
+	ops := bufio.NewReaderSize(r.Unread, chunkBytes+len(name))
+	for found := r.AllKeys; !found; {
+		chunk, err := ops.Peek(ops.Size())
+		found = bytes.Contains(chunk, name)
+		switch {
+		case found:
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return err
+		default:
+			_, _ = ops.Discard(chunkBytes) // cannot fail: these bytes are buffered
+		}
+	}
+	size := int(r.Unread.Size())
+	r.Unread = nil
+	s.keep(Change{Time: r.Time, Database: s.database, OmittedBytes: size, partition: partition, record: r})
 	return nil
 }
 
@@ -218,12 +255,16 @@ func (s *historySearch) add(partition int, r changelog.Record, op []byte) (err e
 			change.Args, change.OmittedBytes = copyArgs(c.Args, s.options.MaxArgBytes)
 		})
 	}
+	s.keep(change)
+	return err
+}
+
+func (s *historySearch) keep(change Change) {
 	s.Changes = append(s.Changes, change)
 	if len(s.Changes) > s.options.MaxChanges {
 		s.Changes = s.Changes[1:]
 		s.Omitted++
 	}
-	return err
 }
 
 // copyArgs copies the first bytes of a command, and counts the others. An empty argument counts as one byte.

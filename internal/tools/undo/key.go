@@ -119,12 +119,13 @@ func (p *Past) fromNewestBase(spans []changelog.Span, target Target) (changelog.
 
 // eachRecord visits the records of a span, one page at a time. It stops at a gap, and at the first error. timeline is
 // the one that the log must have at the start of the span; 0: any.
-func (p *Past) eachRecord(
-	ctx context.Context, span changelog.Span, timeline changelog.Timeline, visit func(*changelog.Record) error,
+func eachRecord(
+	ctx context.Context, source changelog.Source, span changelog.Span, timeline changelog.Timeline,
+	visit func(*changelog.Record) error,
 ) error {
 	at := changelog.Cursor{Partition: span.Partition, Index: span.After, Timeline: timeline}
 	for at.Index < span.Last {
-		page, err := p.Source.Read(ctx, at.Partition, at.Index)
+		page, err := source.Read(ctx, at.Partition, at.Index)
 		if err != nil {
 			return err
 		}
@@ -170,7 +171,7 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 	var hasRecords, hasBatches bool
 	for _, span := range spans {
 		cut := changelog.Cursor{Partition: span.Partition, Index: span.After}
-		err := p.eachRecord(ctx, span, timeline, func(r *changelog.Record) error {
+		err := eachRecord(ctx, p.Source, span, timeline, func(r *changelog.Record) error {
 			if target.excludes(span.Partition, r) {
 				return errFound
 			}

@@ -169,7 +169,7 @@ func (w *writer) replay(ctx context.Context, table *store.Table, at changelog.Cu
 	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
 	span := changelog.Span{Partition: at.Partition, After: at.Index, Last: w.cut[at.Partition].Index}
 	applied := 0
-	err := w.past.eachRecord(ctx, span, 0, func(r *changelog.Record) error {
+	err := eachRecord(ctx, w.past.Source, span, 0, func(r *changelog.Record) error {
 		if err := w.applier.Apply(table, r); err != nil {
 			return fmt.Errorf("partition %d: %w", at.Partition, err)
 		}

@@ -1,0 +1,38 @@
+package changelog
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+)
+
+func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsDamage(t *testing.T) {
+	sizes := []int{3, LargeOpsBytes + 1, 0, LargeOpsBytes, 600_000, 600_000, 3 * LargeOpsBytes}
+	var records []byte
+	for i, size := range sizes {
+		r := Record{Index: uint64(i + 1), Ops: bytes.Repeat([]byte{byte(i)}, size)}
+		records = r.Append(records)
+	}
+	block := append(AppendBlockHead(nil, Page{Last: 9}, records), records...)
+	page, _, err := ReadBlockLazily(bytes.NewReader(block), 0, int64(len(block)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []byte
+	for i, r := range page.Records {
+		if unread := r.Unread != nil; unread != (sizes[i] > LargeOpsBytes) {
+			t.Errorf("ops of %d bytes: unread is %v", sizes[i], unread)
+		}
+		if err := r.Load(); err != nil {
+			t.Fatal(err)
+		}
+		got = r.Append(got)
+	}
+	if !bytes.Equal(got, records) {
+		t.Error("the records differ")
+	}
+	block[len(block)-1]++
+	if _, _, err := ReadBlockLazily(bytes.NewReader(block), 0, int64(len(block))); !errors.Is(err, ErrDamaged) {
+		t.Errorf("with damaged ops, the error is %v", err)
+	}
+}
