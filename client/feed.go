@@ -31,7 +31,7 @@ func (c *Command) Name() string { return string(c.Args[0]) }
 
 // Feed delivers all changes of a cluster, in all databases. It is not safe for concurrent use.
 type Feed struct {
-	source *historyReader
+	source changelog.History
 	merger *changelog.Merger
 }
 
@@ -73,6 +73,11 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 		return nil, err
 	}
 	return &Feed{source, changelog.NewMerger(position)}, nil
+}
+
+// FeedOf returns a feed that continues after a position. The pages of source must contain commands.
+func (rawClient) FeedOf(source changelog.History, after changelog.Position) *Feed {
+	return &Feed{source, changelog.NewMerger(after)}
 }
 
 // errBreak ends a changelog.Follow.

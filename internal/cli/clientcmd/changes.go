@@ -39,16 +39,21 @@ cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes af
 			}
 			return between(0, "KEY")(cmd, args)
 		},
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			if limit < 0 {
 				return usagef("--limit must be above zero")
 			}
-			allKeys := len(args) == 0 && !cmd.Flags().Changed("prefix")
-			if cmd.Flags().Changed("since") {
-				if from, err = a.positionAt(ctx, since); err != nil {
-					return err
-				}
+			if len(args) == 0 && !cmd.Flags().Changed("prefix") {
+				return a.printFeed(ctx, from, since, nil, limit)
+			}
+			key := prefix
+			if len(args) > 0 {
+				key = args[0]
+			}
+			if _, _, err := changelog.ParsePosition(from); err == nil || since != "" { // a watch has no such past
+				only := &feedFilter{database: a.conn.database, key: key, isPrefix: len(args) == 0}
+				return a.printFeed(ctx, from, since, only, limit)
 			}
 			db, err := a.selectedDB(ctx)
 			if err != nil {
@@ -58,18 +63,9 @@ cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes af
 			if from != "" {
 				options = append(options, client.After(from))
 			}
-			if allKeys {
-				return a.printFeed(ctx, db, options, nil, limit)
-			}
 			watch := db.WatchPrefix
-			key := prefix
 			if len(args) > 0 {
 				watch = db.Watch
-				key = args[0]
-			}
-			if _, _, err := changelog.ParsePosition(from); err == nil { // only the feed reaches into the past
-				only := &feedFilter{database: a.conn.database, key: key, isPrefix: len(args) == 0}
-				return a.printFeed(ctx, db, options, only, limit)
 			}
 			w, err := watch(ctx, key, options...)
 			if err != nil {

@@ -16,10 +16,8 @@ import (
 )
 
 // printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit. only may be nil.
-func (a *app) printFeed(
-	ctx context.Context, db *client.Client, options []client.Option, only *feedFilter, limit int,
-) error {
-	feed, err := db.Feed(ctx, options...)
+func (a *app) printFeed(ctx context.Context, from, since string, only *feedFilter, limit int) error {
+	feed, err := a.openFeed(ctx, from, since)
 	if err != nil {
 		return err
 	}
@@ -75,27 +73,41 @@ func (f *feedFilter) selects(c *client.Command) bool {
 	return false
 }
 
-// positionAt returns the position of the change feed just before the time of --since.
-func (a *app) positionAt(ctx context.Context, since string) (string, error) {
+// openFeed starts the change feed at --from, at --since, or now.
+func (a *app) openFeed(ctx context.Context, from, since string) (*client.Feed, error) {
+	if since != "" {
+		return a.feedSince(ctx, since)
+	}
+	db, err := a.selectedDB(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if from != "" {
+		return db.Feed(ctx, client.After(from))
+	}
+	return db.Feed(ctx)
+}
+
+func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error) {
 	at, err := pastTime("--since", since, a.Now())
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	past, _, err := a.openPast(ctx, "", nil)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	target := undo.At(at.Add(-time.Millisecond))
 	release, err := a.retain(ctx, past, target, true)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer release()
 	plan, err := a.plan(ctx, past, nil, target)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return plan.Cut.Text(past.ClusterID), nil
+	return plan.Feed()
 }
 
 type feedLine struct {

@@ -263,6 +263,7 @@ func TestHistory_SkimsLargeRecordsInBoundedMemory(t *testing.T) {
 		at := r.moment()
 		r.do("flushall")
 		r.wantChanges("k", "SET k 1; SET k 2; SET k 3; FLUSHALL")
+		r.want("changes k --limit 2 --since 1m", "1\t0\tSET\tk\t1\n2\t0\tSET\tk\t2\n")
 		if r.do("history large --at "+at) != strings.Repeat("xyz", 1e6)+"\n" {
 			r.Error("the large value differs")
 		}

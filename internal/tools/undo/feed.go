@@ -1,0 +1,47 @@
+package undo
+
+import (
+	"context"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// feedWaitMs is how long a request of a feed waits for the next record.
+const feedWaitMs = 5000
+
+// Feed returns the change feed after the state. Unlike client.Client.Feed, it converts records to commands in this
+// process: a node that has filled up since a large write has no memory for that.
+func (p *Plan) Feed() (*client.Feed, error) {
+	cluster, ok := p.past.Source.(*running)
+	if !ok {
+		return nil, errors.New("a change feed needs a running server")
+	}
+	source := changelog.OpenHistory(cluster.db, changelog.HistoryOptions{Flags: wire.HistoryUndo, WaitMs: feedWaitMs})
+	after, err := source.ParsePosition(p.Cut.Text(p.past.ClusterID)) // this binds the source to the cluster
+	if err != nil {
+		return nil, err
+	}
+	return rawclient.Of(cluster.db).(feedMaker).FeedOf(commandSource{source}, after), nil
+}
+
+// feedMaker is a part of a client's internal side that rawclient.API cannot list: see changelog.OpenHistory.
+type feedMaker interface {
+	FeedOf(changelog.History, changelog.Position) *client.Feed
+}
+
+// commandSource converts the ops of each page to commands.
+type commandSource struct{ changelog.History }
+
+func (s commandSource) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
+	page, err := s.History.Read(ctx, partition, after)
+	if err == nil {
+		err = redo.AsCommands(types.Table(), &page)
+	}
+	return page, err
+}
