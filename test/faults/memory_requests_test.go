@@ -26,7 +26,7 @@ var element = strings.Repeat("x", elementBytes)
 var keyOfGroup = map[string]string{
 	"string": "{m}string", "bitmap": "{m}string", "hash": "{m}hash", "list": "{m}list", "set": "{m}set",
 	"sorted-set": "{m}zset", "geo": "{m}zset", "stream": "{m}stream", "hyperloglog": "{m}hll",
-	"bf": "{m}bloom",
+	"bf": "{m}bloom", "json": "{m}json",
 }
 
 // fillKey returns the commands that give a key one large element, and a small one named "a".
@@ -41,6 +41,7 @@ func fillKey(key string) [][]string {
 			{"XREADGROUP", "GROUP", "a", "a", "STREAMS", key, ">"}},
 		"{m}hll":   {{"PFADD", key, "a"}},
 		"{m}bloom": {{"BF.INSERT", key, "CAPACITY", "400000", "ITEMS", "a"}},
+		"{m}json":  {{"JSON.SET", key, "$", `{"a":[[["` + element + `"]],1,true]}`}},
 	}[key]...)
 }
 
@@ -97,7 +98,7 @@ var plainWords = map[string]string{
 	"numkeys": strconv.Itoa(repetitions), "numfields": strconv.Itoa(repetitions), "numids": strconv.Itoa(repetitions),
 	"timeout": "0.001", "milliseconds": "1", "cursor": "0", "min": "-inf", "max": "+inf", "id": "1", "encoding": "u8",
 	"min-idle-time": "0", "longitude": "1", "latitude": "1", "score": "1", "bit": "1", "weight": "1", "unit": "km",
-	"numreplicas": "0", "numlocal": "0", "script": "return {unpack(ARGV)}",
+	"numreplicas": "0", "numlocal": "0", "script": "return {unpack(ARGV)}", "path": "$..*",
 }
 
 func (s *shape) word(a syntax.Arg) string {
@@ -108,6 +109,8 @@ func (s *shape) word(a syntax.Arg) string {
 		return s.key
 	case plainWords[a.Name] != "":
 		return plainWords[a.Name]
+	case s.key == keyOfGroup["json"] && a.Type == syntax.String && a.Name == "value":
+		return `"a"`
 	case a.Name == "start":
 		return "0"
 	case a.Type == syntax.Pattern && a.Token == "GET":

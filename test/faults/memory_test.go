@@ -117,7 +117,7 @@ func (m *measured) run(requests ...[]string) (succeeded int) {
 			m.t.Errorf("%.200q: no reply", requests[len(requests)-1])
 			return 0
 		case !errors.As(err, new(resp.ServerError)):
-			return succeeded - 1 // without QUIT
+			return max(succeeded-1, 0) // without QUIT
 		default:
 			m.lastError.Store(&err)
 		}
@@ -140,6 +140,7 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 	everyKey := slices.Compact(slices.Sorted(maps.Values(keyOfGroup)))
 	tried := 0
 	valid := 0
+	validByGroup := map[string]int{}
 	for _, spec := range allCommands() {
 		keys := everyKey
 		if key := keyOfGroup[spec.Group]; key != "" {
@@ -166,6 +167,7 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 					if i == 0 {
 						tried++
 						valid += min(succeeded, 1)
+						validByGroup[spec.Group] += min(succeeded, 1)
 					}
 					m.check(fmt.Sprint(requests))
 				}
@@ -179,6 +181,11 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 	t.Logf("%d of %d requests were executed", valid, tried)
 	if valid < tried/3 {
 		t.Error("the generator makes too few valid requests")
+	}
+	for group := range keyOfGroup {
+		if validByGroup[group] < 3 {
+			t.Errorf("%d requests of the group %s were valid, want at least 3", validByGroup[group], group)
+		}
 	}
 }
 
