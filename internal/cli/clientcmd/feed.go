@@ -98,6 +98,11 @@ func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error)
 		return nil, err
 	}
 	target := undo.At(at.Add(-time.Millisecond))
+	if !past.Allows(target) {
+		oldest := time.UnixMilli(max(past.Oldest, reachOf(past).SinceMs))
+		a.warnf("the change log reaches back only to %s: starting there", preciseTime(oldest))
+		target = undo.At(oldest)
+	}
 	release, err := a.retain(ctx, past, target, true)
 	if err != nil {
 		return nil, err

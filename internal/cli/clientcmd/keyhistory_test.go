@@ -206,7 +206,6 @@ func TestHistory_NamesGapsAndHidesWhatIsTooOld(t *testing.T) {
 		r.wantChanges("k", "SET k last")
 		r.want("history k", "~reaches back to 20")
 		r.run(r.T, "history", "k", "--at", first).want(r.T, exitCondition, "", "~older than the setting history")
-		r.run(r.T, "changes", "--since", first).want(r.T, exitCondition, "", "~older than the setting history")
 	})
 }
 
@@ -280,6 +279,39 @@ func TestHistory_SkimsLargeRecordsInBoundedMemory(t *testing.T) {
 	})
 }
 
+func TestChanges_SinceStartsAtTheOldestChange(t *testing.T) {
+	withRecording(t, 1, 2, func(r recording) {
+		r.do("set k too-old")
+		time.Sleep(4 * time.Minute)
+		r.do("set k kept")
+		time.Sleep(2 * time.Minute)
+		for _, age := range []string{"5m", "1h"} {
+			r.run(r.T, "changes", "--limit", "1", "--since", age).
+				want(r.T, exitOK, "1\t0\tSET\tk\tkept\n", "~reaches back only to")
+		}
+	})
+}
+
+func TestChanges_NodeConvertsLargeRecordsLikeTheClient(t *testing.T) {
+	withRecording(t, 1, 2, func(r recording) {
+		r.do("set b first")
+		var first feedLine
+		if err := json.Unmarshal([]byte(r.do("changes --json --limit 1 --since 1m")), &first); err != nil {
+			r.Fatal(err)
+		}
+		since := r.moment()
+		r.do(
+			`eval "for i=1,3000 do redis.call('SET', '{a}k', string.rep(i, 200), 'EX', 99) end" 0`,
+			`eval "for i=1,6000 do redis.call('SADD', 'a', string.rep(i, 250)) end" 0`,
+			"rename a b", // across partitions: one RESTORE that needs two pieces
+			"set b last")
+		want := r.do("changes --limit 4 --since " + since)
+		if got := r.do("changes --limit 4 --from " + first.Position); got != want || !strings.Contains(got, "RESTORE") {
+			r.Errorf("the node's %d bytes lack a RESTORE, or differ from the client's %d", len(got), len(want))
+		}
+	})
+}
+
 func TestChanges_SinceFiltersByKeyOrPrefix(t *testing.T) {
 	withRecording(t, 1, 1, func(r recording) {
 		r.do("set a old")
@@ -331,5 +363,20 @@ func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
 		r.want("select 3\nkeys *", "OK\na\n")
 		r.want("ft._list", "new\n")
 		r.run(r.T, "undo", "--to", to, "--key", "a", "--prefix", "b").want(r.T, exitUsage, "", "~exactly one key")
+	})
+}
+
+func TestArchive_KeepsLargeRecordsAndTheirNeighbours(t *testing.T) {
+	withRecording(t, 1, 1, func(r recording) {
+		place := filepath.Join(r.TempDir(), "archive")
+		r.do("cluster settings archive " + place)
+		time.Sleep(time.Minute)
+		const write = `eval "for i=1,2000 do redis.call('RPUSH', 'k', string.rep(i, 200)) end" 0`
+		r.do("rpush k first", write, "rpush k middle", write, "rpush k last")
+		at := r.moment()
+		time.Sleep(10 * time.Second)
+		if r.do("history k --archive "+place+" --at "+at) != r.do("lrange k 0 -1") {
+			r.Error("the archived list differs")
+		}
 	})
 }

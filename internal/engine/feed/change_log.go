@@ -27,6 +27,7 @@ var errAhead = wire.NewError(wire.Compacted,
 type changeLogReader struct {
 	*Feeds
 	partition *partition.Partition
+	client    request.Client
 	flags     uint8
 	wire.HistoryBody
 }
@@ -38,7 +39,7 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 	if err != nil {
 		return nil, err
 	}
-	h := &changeLogReader{Feeds: s, partition: p, flags: q.Flags, HistoryBody: q.ChangeLog}
+	h := &changeLogReader{Feeds: s, partition: p, client: client, flags: q.Flags, HistoryBody: q.ChangeLog}
 	if !client.Take(feedRequestBytes) {
 		return nil, errFeedMemory
 	}
@@ -71,7 +72,7 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 		return h.basePiece()
 	}
 	large := &h.large
-	key := pageKey{h.Partition, h.After, h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)}
+	key := h.pageKey()
 	var all *encodedPage
 	if h.Offset > 0 {
 		all = large.find(key)
@@ -82,10 +83,12 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 		}
 	}
 	piece.Size = all.size()
-	piece.Data, err = all.pieceAt(h.Offset)
-	if err != nil { // another replica may still have the file
-		large.drop(key)
-		return piece, &changelog.GapError{Partition: h.partition.Number, After: h.After}
+	piece.Data, err = h.pieceOf(all)
+	if err != nil {
+		if err != errSegmentBusy {
+			large.drop(key)
+		}
+		return piece, err
 	}
 	if h.Offset+uint64(len(piece.Data)) < piece.Size {
 		large.keep(key, all)
@@ -93,6 +96,25 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 		large.drop(key)
 	}
 	return piece, nil
+}
+
+func (h *changeLogReader) pieceOf(page *encodedPage) ([]byte, error) {
+	if page.segments != nil {
+		return h.commandsAt(page, h.Offset)
+	}
+	data, err := page.pieceAt(h.Offset)
+	if err != nil {
+		return nil, h.gap() // another replica may still have the file
+	}
+	return data, nil
+}
+
+func (h *changeLogReader) pageKey() pageKey {
+	return pageKey{partition: h.Partition, after: h.After, form: h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)}
+}
+
+func (h *changeLogReader) gap() error {
+	return &changelog.GapError{Partition: h.partition.Number, After: h.After}
 }
 
 // content returns the encoded inventory, end of the log, or page, as the flags say. A page is larger than
@@ -110,24 +132,23 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 		return &encodedPage{start: end.Append(nil)}, err
 	}
 	page, err := h.page()
-	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 })
+	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 || r.Unread != nil })
 	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.data.Node.ChangeLog().TooOld(page.Records[first].Time) {
-		err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
+		err = h.gap()
 	}
 	if err == nil && h.flags&wire.HistoryEvents != 0 {
 		h.onlyEvents(&page)
 	}
 	if err == nil && h.flags&wire.HistoryCommands != 0 {
-		err = h.asCommands(&page)
+		err = redo.AsCommands(h.data.Commands, &page) // this skips unread ops
 	}
 	if err != nil {
 		return nil, err
 	}
 	if at := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return r.Unread != nil }); at >= 0 {
 		truncate(&page, max(at, 1))
-		if r := page.Records[0]; at == 0 {
-			page.Records = nil
-			return &encodedPage{r.AppendHead(page.Append(nil), int(r.Unread.Size())), r.Unread}, nil
+		if at == 0 {
+			return h.largePage(page)
 		}
 	}
 	encoded := page.Append(nil)
@@ -142,23 +163,26 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	return &encodedPage{start: encoded}, nil
 }
 
+// largePage encodes a page whose only record has unread ops.
+func (h *changeLogReader) largePage(page changelog.Page) (encoded *encodedPage, err error) {
+	r := page.Records[0]
+	page.Records = nil
+	encoded = &encodedPage{rest: r.Unread}
+	if h.flags&wire.HistoryCommands != 0 {
+		encoded.segments, err = h.segmentsOf(&r)
+		if err != nil {
+			return nil, err
+		}
+	}
+	encoded.start = r.AppendHead(page.Append(nil), int(encoded.size()))
+	return encoded, nil
+}
+
 // truncate keeps the first n records of a page.
 func truncate(page *changelog.Page, n int) {
 	page.Last = page.Records[n-1].Index
 	page.Complete = 0
 	page.Records = page.Records[:n]
-}
-
-// isLazy reports whether large records are sent straight from their file. Undo and history must work on a full node.
-func (h *changeLogReader) isLazy() bool { return h.flags&wire.HistoryUndo != 0 }
-
-func (h *changeLogReader) asCommands(page *changelog.Page) error {
-	for i := range page.Records {
-		if err := page.Records[i].Load(); err != nil {
-			return err
-		}
-	}
-	return redo.AsCommands(h.data.Commands, page)
 }
 
 // page returns the records after the index. If there are none, it waits for the first one.
@@ -168,9 +192,9 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryHere != 0 {
-		page, _, err := h.partition.ReadChangeLog(h.After, h.isLazy())
+		page, _, err := h.partition.ReadChangeLog(h.After)
 		if err == nil && page.Last == h.After {
-			err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
+			err = h.gap()
 		}
 		return page, err
 	}
@@ -181,7 +205,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryConfirm == 0 {
-		if page, _, err := h.partition.ReadChangeLog(h.After, h.isLazy()); err != nil || page.Last > h.After {
+		if page, _, err := h.partition.ReadChangeLog(h.After); err != nil || page.Last > h.After {
 			return page, err
 		}
 	}
@@ -193,7 +217,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	if _, end, _ = h.partition.ChangeLog(); end.Index < h.After {
 		return changelog.Page{}, errAhead
 	}
-	page, atEnd, err := h.partition.ReadChangeLog(h.After, h.isLazy())
+	page, atEnd, err := h.partition.ReadChangeLog(h.After)
 	if atEnd {
 		page.Complete = complete
 	}

@@ -53,7 +53,7 @@ func (h *changeLogReader) onlyEvents(page *changelog.Page) {
 		if len(page.Records) > 0 || left == 0 {
 			return
 		}
-		next, _, err := h.partition.ReadChangeLog(page.Last, h.isLazy())
+		next, _, err := h.partition.ReadChangeLog(page.Last)
 		if err != nil || next.Last == page.Last { // the client's next request gets the error
 			return
 		}

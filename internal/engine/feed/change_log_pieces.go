@@ -18,11 +18,16 @@ const (
 
 // encodedPage is the content of a reply to HISTORY.
 type encodedPage struct {
-	start []byte
-	rest  *io.SectionReader // the ops of a large record, still in their file; may be nil
+	start    []byte
+	rest     *io.SectionReader // the ops of a large record, still in their file; may be nil
+	segments []segment         // of rest, if that is sent as commands
+	release  func()            // returns the charge for start when largePages drops it; may be nil
 }
 
 func (p *encodedPage) size() uint64 {
+	if n := len(p.segments); n > 0 {
+		return uint64(len(p.start)) + p.segments[n-1].end
+	}
 	if p.rest == nil {
 		return uint64(len(p.start))
 	}
@@ -53,6 +58,7 @@ type pageKey struct {
 	partition uint32
 	after     uint64
 	form      uint8 // the flags that change the content
+	segment   int   // from 1, for the commands of one segment; 0: the page itself
 }
 
 type keptPage struct {
@@ -73,17 +79,30 @@ func (l *largePages) find(key pageKey) *encodedPage {
 }
 
 // keep adds a page, unless that would exceed keptPagesBytes.
-func (l *largePages) keep(key pageKey, encoded *encodedPage) {
+func (l *largePages) keep(key pageKey, encoded *encodedPage) (kept bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded.start) > keptPagesBytes) {
-		return
+		return false
 	}
 	if l.pages == nil {
 		l.pages = map[pageKey]*keptPage{}
 	}
 	l.pages[key] = &keptPage{encoded, time.AfterFunc(keptPageTime, func() { l.drop(key) })}
 	l.bytes += len(encoded.start)
+	return true
+}
+
+// hasCharges reports whether a kept page will soon return memory to the budget.
+func (l *largePages) hasCharges() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, page := range l.pages {
+		if page.encoded.release != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *largePages) drop(key pageKey) {
@@ -93,5 +112,8 @@ func (l *largePages) drop(key pageKey) {
 		page.expiry.Stop()
 		l.bytes -= len(page.encoded.start)
 		delete(l.pages, key)
+		if release := page.encoded.release; release != nil {
+			release()
+		}
 	}
 }

@@ -16,6 +16,7 @@
 //   - No change is skipped silently. If the changes after a position are not known, the status is wire.Compacted.
 //   - The user's rights are checked again after each wait. The caller checks them before.
 //   - A waiting request is charged to its client, and waits for 30 seconds at most.
+//   - A large record is never loaded as a whole, unless it is a single op: see change_log_segments.go.
 //
 // The package starts no goroutines, and keeps no state for a client.
 package feed

@@ -74,17 +74,12 @@ func (p *Partition) lineage() changelog.Lineage {
 
 // ReadChangeLog is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
 // is missing. The page has a lineage, unless it ends after the replica's last entry.
-// If lazily is true, large ops stay in the file: see changelog.Record.Unread.
-func (p *Partition) ReadChangeLog(after uint64, lazily bool) (page changelog.Page, atEnd bool, err error) {
+func (p *Partition) ReadChangeLog(after uint64) (page changelog.Page, atEnd bool, err error) {
 	track, _, err := p.ChangeLog()
 	if err != nil {
 		return page, false, err
 	}
-	read := track.Read
-	if lazily {
-		read = track.ReadLazily
-	}
-	page, atEnd, err = read(after)
+	page, atEnd, err = track.Read(after)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := p.group

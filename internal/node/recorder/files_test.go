@@ -61,6 +61,9 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 
 	g.expect(Range{0, 2})
 	page, _, err := g.track.Read(0)
+	if err == nil {
+		err = page.Records[0].Load()
+	}
 	if err != nil || !bytes.Equal(page.Records[0].Ops, want) {
 		t.Fatalf("the record differs from the ops of its entry (%v)", err)
 	}

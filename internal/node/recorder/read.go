@@ -58,18 +58,8 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 // Read returns the next records after an index: about 256 KiB, or one larger record. They may not be safe in
 // the log yet. If the change log ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
 // higher, or the error is a *changelog.GapError. atEnd is true if the page has all that was recorded before.
+// Large ops stay in the file: see changelog.Record.Unread.
 func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) {
-	return t.read(after, changelog.ReadBlock)
-}
-
-// ReadLazily is Read, but leaves large ops in the file: see changelog.Record.Unread.
-func (t *Track) ReadLazily(after uint64) (page changelog.Page, atEnd bool, err error) {
-	return t.read(after, changelog.ReadBlockLazily)
-}
-
-type blockReader func(r io.ReaderAt, offset, size int64) (p changelog.Page, next int64, err error)
-
-func (t *Track) read(after uint64, readBlock blockReader) (page changelog.Page, atEnd bool, err error) {
 	t.lockToFlush()
 	defer t.io.Unlock()
 	page = changelog.Page{After: after, Last: after}
@@ -79,7 +69,7 @@ func (t *Track) read(after uint64, readBlock blockReader) (page changelog.Page, 
 	}
 	if at := slices.IndexFunc(t.files, func(f *file) bool { return after < f.last }); at >= 0 {
 		f := t.files[at]
-		if err := t.readFile(f, &page, readBlock); err != nil && page.Last == after {
+		if err := t.readFile(f, &page); err != nil && page.Last == after {
 			t.r.countGap(t.partition, fmt.Errorf("read %s: %w", t.r.path(f.name), err))
 		}
 	}
@@ -90,7 +80,7 @@ func (t *Track) read(after uint64, readBlock blockReader) (page changelog.Page, 
 }
 
 // readFile extends an empty page by blocks of a file, unless a change between the two is missing. t.io is held.
-func (t *Track) readFile(f *file, page *changelog.Page, readBlock blockReader) (err error) {
+func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
 	in, err := t.r.FS.Open(t.r.path(f.name))
 	if err != nil {
 		return err
@@ -99,7 +89,7 @@ func (t *Track) readFile(f *file, page *changelog.Page, readBlock blockReader) (
 	first, err := f.locate(in, max(page.After, f.name.After))
 	for offset := first; err == nil && page.Last < f.last && offset-first < pageBytes; {
 		var block changelog.Page
-		if block, offset, err = readBlock(in, offset, f.size); err != nil {
+		if block, offset, err = changelog.ReadBlockLazily(in, offset, f.size); err != nil {
 			break
 		}
 		isFirst := page.Last == page.After

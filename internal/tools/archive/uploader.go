@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -312,7 +313,7 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	}
 	o := object{chapter: u.chapters[len(u.chapters)-1], after: u.cursor, last: u.cursor, complete: u.complete}
 	o.origin = origin{u.end.Lineage.At(o.last), u.process}
-	page, atEnd, err := u.collect(&o, b)
+	unread, atEnd, err := u.collect(&o, b)
 	// Even without records, an object must show that the archive has the beginning of the partition.
 	showsBeginning := u.objects == 0 && o.chapter.startsAtBeginning
 	if err != nil || (o.last == o.after && !showsBeginning) {
@@ -325,9 +326,14 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	if err := u.node.AwaitDurable(u.ctx, u.partition); err != nil {
 		return false, err
 	}
-	b.block = s2.Encode(b.block[:cap(b.block)], page)
-	o.bytes = int64(len(b.block) + checksumBytes)
-	if err := u.put(o.path(u.partition), b.block); err != nil {
+	if unread != nil {
+		err = u.putLarge(&o, b.page, unread)
+	} else {
+		b.block = s2.Encode(b.block[:cap(b.block)], b.page)
+		o.bytes = int64(len(b.block) + checksumBytes)
+		err = u.put(o.path(u.partition), b.block)
+	}
+	if err != nil {
 		return false, err
 	}
 	u.uploaded.Add(uint64(o.bytes))
@@ -336,11 +342,12 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	return atEnd, nil
 }
 
-// collect extends an object by the next records, and returns them as an encoded page in b.
-func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, err error) {
+// collect extends an object by the next records, and encodes them in b.page. A large record ends the object.
+// Its ops are returned as unread, and belong after b.page.
+func (u *uploader) collect(o *object, b *buffers) (unread *io.SectionReader, atEnd bool, err error) {
 	start := changelog.Page{After: o.after}
 	b.page = b.page[:0]
-	for !atEnd && len(b.page) < objectBytes {
+	for !atEnd && unread == nil && len(b.page) < objectBytes {
 		var page changelog.Page
 		page, atEnd, err = u.node.ReadPage(u.partition, o.last)
 		if err != nil && o.last == o.after {
@@ -358,8 +365,17 @@ func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, e
 		}
 		for i := range page.Records {
 			r := &page.Records[i]
-			b.page = r.Append(b.page)
 			o.events = o.events || r.IsEvent()
+			if r.Unread != nil {
+				unread = r.Unread
+				b.page = r.AppendHead(b.page, int(unread.Size()))
+				page.Last = r.Index
+				page.Lineage = slices.DeleteFunc(slices.Clone(page.Lineage),
+					func(branch changelog.Branch) bool { return branch.From > r.Index })
+				atEnd = false
+				break
+			}
+			b.page = r.Append(b.page)
 		}
 		for _, branch := range page.Lineage {
 			start.Lineage = start.Lineage.With(branch)
@@ -369,5 +385,5 @@ func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, e
 	}
 	start.Last = o.last
 	b.page = slices.Insert(b.page, 0, start.Append(nil)...)
-	return b.page, atEnd, nil
+	return unread, atEnd, nil
 }

@@ -16,7 +16,7 @@ import (
 const feedWaitMs = 5000
 
 // Feed returns the change feed after the state. Unlike client.Client.Feed, it converts records to commands in this
-// process: a node that has filled up since a large write has no memory for that.
+// process: a full node may have no memory to convert a single large command.
 func (p *Plan) Feed() (*client.Feed, error) {
 	cluster, ok := p.past.Source.(*running)
 	if !ok {

@@ -1,0 +1,182 @@
+package feed
+
+import (
+	"io"
+	"sort"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// A full node has no memory for the commands of a large record. So it converts one segment at a time, for all
+// clients together. It does that twice: first to learn the size of the reply, and then to send the commands.
+
+const (
+	segmentBytes = 256 << 10 // of ops; only a segment with a single op is larger
+	// restoreCopies estimates the memory for making a RESTORE, in multiples of the value: see redo.Dump.
+	restoreCopies = 5
+	argBytes      = 24 // the slice header of a decoded argument
+)
+
+// These errors are shared, so never change them.
+var (
+	errSegmentBusy   = wire.NewError(wire.Busy, "the node has no memory for a large change now; try again")
+	errSegmentMemory = wire.NewError(wire.TooLarge, "the node has too little free memory to convert a large "+
+		"command for the feed: free some and resume, or read past it with vega-client changes --since")
+)
+
+// opsCursor is a place between two ops of a record.
+type opsCursor struct {
+	offset int64
+	time   int64 // at which the next op was executed, unix ms
+}
+
+// segment is a run of whole ops.
+type segment struct {
+	from       opsCursor
+	start, end uint64 // the offsets of its commands among those of the record
+}
+
+// segmentsOf divides the unread ops of a record.
+func (h *changeLogReader) segmentsOf(r *changelog.Record) (all []segment, err error) {
+	var size uint64
+	for at := (opsCursor{time: r.Time}); at.offset < r.Unread.Size(); {
+		h.turn <- struct{}{}
+		commands, next, err := h.convert(r.Unread, at)
+		<-h.turn
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, segment{at, size, size + uint64(len(commands))})
+		size += uint64(len(commands))
+		at = next
+	}
+	return all, nil
+}
+
+// commandsAt is pieceAt for a page with segments. A piece never spans two of them.
+func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, error) {
+	if offset < uint64(len(page.start)) {
+		return page.start[offset:], nil
+	}
+	offset -= uint64(len(page.start))
+	i := sort.Search(len(page.segments), func(i int) bool { return page.segments[i].end > offset })
+	if i == len(page.segments) {
+		return nil, nil
+	}
+	s := page.segments[i]
+	key := h.pageKey()
+	key.segment = i + 1
+	isLastPiece := s.end-offset <= changeLogPieceBytes
+
+	h.turn <- struct{}{}
+	defer func() { <-h.turn }()
+	converted := h.large.find(key)
+	if converted == nil {
+		commands, _, err := h.convert(page.rest, s.from)
+		if err != nil {
+			return nil, err
+		}
+		if uint64(len(commands)) != s.end-s.start {
+			return nil, changelog.ErrDamaged
+		}
+		converted = &encodedPage{start: commands}
+		if !isLastPiece {
+			h.keepSegment(key, converted)
+		}
+	}
+	if isLastPiece {
+		h.large.drop(key)
+	}
+	return converted.pieceAt(offset - s.start)
+}
+
+// keepSegment keeps commands for the following pieces, if there is memory.
+func (h *changeLogReader) keepSegment(key pageKey, converted *encodedPage) {
+	memory := &charge{reader: h}
+	converted.release = memory.release
+	if memory.growTo(len(converted.start)) == nil && !h.large.keep(key, converted) {
+		memory.release()
+	}
+}
+
+// convert returns the commands of the segment at a cursor, and the start of the next one. The caller holds h.turn.
+func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands []byte, next opsCursor, err error) {
+	memory := charge{reader: h}
+	defer memory.release()
+	window, err := h.readWindow(ops, at.offset, &memory)
+	if err != nil {
+		return nil, at, err
+	}
+	next = at
+	length := 0
+	needed := len(window)
+	var e command.Effect
+	for length < min(len(window), segmentBytes) {
+		rest, err := e.Decode(window[length:])
+		if err != nil {
+			break // the next segment has the whole op, or reports the error
+		}
+		length = len(window) - len(rest)
+		switch {
+		case e.Name == "time":
+			next.time = e.At
+		case e.Name == "store" && e.Kind != store.KindString:
+			needed += restoreCopies * len(e.Value)
+		}
+	}
+	next.offset += int64(length)
+	if err := memory.growTo(needed + length + argBytes*cap(e.Args)); err != nil {
+		return nil, at, err
+	}
+	page := changelog.Page{Records: []changelog.Record{{Time: at.time, Ops: window[:length]}}}
+	err = redo.AsCommands(h.data.Commands, &page)
+	return page.Records[0].Ops, next, err
+}
+
+// readWindow returns bytes from an offset on that begin with a whole op. Ops do not state their length.
+func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory *charge) ([]byte, error) {
+	left := ops.Size() - offset
+	var e command.Effect
+	for size := min(segmentBytes, left); ; size = min(2*size, left) {
+		if err := memory.growTo(int(size)); err != nil {
+			return nil, err
+		}
+		window := make([]byte, size)
+		if n, _ := ops.ReadAt(window, offset); n < len(window) {
+			return nil, h.gap() // another replica may still have the file
+		}
+		if _, err := e.Decode(window); err == nil || size == left {
+			return window, err
+		}
+	}
+}
+
+// charge is memory from the account of a reader's client. Outside a container nothing is charged, because
+// buffer-limit alone must not stop a feed.
+type charge struct {
+	reader *changeLogReader
+	bytes  int
+}
+
+func (c *charge) growTo(bytes int) error {
+	h := c.reader
+	process := h.data.Memory.Budget()
+	if !process.Limited() {
+		return nil
+	}
+	if h.client.Take(bytes - c.bytes) {
+		c.bytes = bytes
+		return nil
+	}
+	fitsOnFullNode := int64(bytes) <= process.Size()/32 // half of the least BufferRoom
+	if fitsOnFullNode || h.large.hasCharges() {
+		return errSegmentBusy
+	}
+	return errSegmentMemory // a client would retry in silence, perhaps forever
+}
+
+func (c *charge) release() { c.reader.client.Give(c.bytes) }
