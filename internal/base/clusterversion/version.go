@@ -16,5 +16,5 @@ const (
 	// Newest is the highest version that this build supports.
 	Newest = V3
 	// Released is the version of the latest release. Its meaning must never change.
-	Released = V2
+	Released = V3
 )
