@@ -269,8 +269,12 @@ fuzz: ## every fuzz target for TIME each (TIME=30s)
 	./scripts/fuzz.sh $(TIME)
 
 .PHONY: bench-peers
-bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=readme ROUNDS=5 ARGS=--quick, --update-docs or "--against FILE"; bench-cluster: the rows of three nodes)
+bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=guide ROUNDS=5 ARGS=--quick, --update-docs or "--against FILE"; bench-cluster: the rows of three nodes)
 	$(GO) -C bench run ./cmd/compare --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
+
+.PHONY: bench-guide
+bench-guide: ## measure and draw docs/performance.md and the README's table (needs root, for cgroups)
+	$(MAKE) bench-peers ROWS=guide ROUNDS=3 ARGS="--each 1s --update-docs $(ARGS)"
 
 .PHONY: bench-cluster
 bench-cluster:
@@ -288,8 +292,8 @@ endurance: $(if $(SERVER),,build) ## an hour of load and faults for three nearly
 pgo: ## record a new CPU profile, with which releases of vega-server are optimized (five minutes)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
-	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 \
-		--rows resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower && \
+	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 --libraries $(PROGRAMS) \
+		--rows resp-p1,resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower,guide-cluster && \
 	$(GO) -C "$$dir" tool pprof -proto -output $(abspath $(PGO)) vega-server "$$dir"/*.pprof # a relative name keeps the folder out of the profile
 
 .PHONY: release

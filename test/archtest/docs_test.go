@@ -15,6 +15,7 @@ func TestLinks_BetweenThePagesLeadSomewhere(t *testing.T) {
 	var pages []string
 	for _, pattern := range []string{
 		"*.md", "docs/*.md", "docs/*/*.md", "learn/*.md", "learn/*/*.md", "*/README.md", "lab/*/*.md",
+		"bench/experiments.md",
 	} {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil {

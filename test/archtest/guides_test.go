@@ -10,8 +10,9 @@ import (
 
 // wordLimits are the most words that the pages of a pattern may have together, as wc -w counts them.
 var wordLimits = map[string]int{
-	"README.md":          1000,
-	"docs/operations.md": 200, // only an index
+	"README.md":           1000,
+	"docs/operations.md":  200, // only an index
+	"docs/performance.md": 1200,
 }
 
 func TestGuides_StayWithinTheirWordLimits(t *testing.T) {
@@ -44,9 +45,6 @@ var (
 
 func TestGuides_NameReleasesInsteadOfCommits(t *testing.T) {
 	for page, text := range readPages(t, "README.md", "CHANGELOG.md", "docs/*.md") {
-		if page == "docs/performance.md" {
-			continue // it names the builds that were measured
-		}
 		prose := codeBlock.ReplaceAllString(text, "")
 		for _, match := range hexWord.FindAllStringSubmatch(prose, -1) {
 			word := match[1]

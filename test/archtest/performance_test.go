@@ -9,14 +9,14 @@ import (
 
 // The benchmarks write their tables, and a person writes the reasons. This test keeps them in step.
 func TestPerformance_ExplainsExactlyTheRowsThatMissATarget(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/performance.md"))
+	text, err := os.ReadFile(filepath.Join(root, "bench/README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	const heading = "## Missed targets, and why"
 	results, reasons, found := strings.Cut(string(text), heading)
 	if !found {
-		t.Fatalf("docs/performance.md has no heading %q", heading)
+		t.Fatalf("bench/README.md has no heading %q", heading)
 	}
 	missed := rowsIn(results, "| **missed** |")
 	explained := rowsIn(reasons, "")

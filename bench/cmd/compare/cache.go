@@ -25,14 +25,14 @@ func cacheRows() []row {
 	for _, size := range []int{900_000, 600_000, 1_200_000, 700_000} {
 		mixed = append(mixed, set(size, 10, 60, atLeader))
 	}
-	oneNode := []test{
+	onOneNode := []test{
 		{work: "SET of 10 kB, 50 connections", load: inTurn(set(10_000, 50, 10_000, atLeader))},
 		{work: "SET of 100 kB, 50 connections", load: inTurn(set(100_000, 50, 2000, atLeader))},
 		{work: "SET of 1 MB, 10 connections", load: inTurn(set(1_000_000, 10, 200, atLeader))},
 		{work: "SET of 0.6 to 1.2 MB in turn, 10 connections", load: inTurn(mixed...)},
 	}
 	// As behind a load balancer, two thirds of the requests arrive at a follower.
-	threeNodes := []test{
+	onThreeNodes := []test{
 		{
 			work: "SET of 100 kB, 12 connections",
 			load: inTurn(set(100_000, 12, 160, atLeader), set(100_000, 12, 320, atFollower)),
@@ -66,10 +66,10 @@ func cacheRows() []row {
 		return test{work: work + ": geometric mean", targets: targets{cpu: {ratio: ratio}}}
 	}
 	return []row{
-		{name: "large-writes", onlyRedis: true, tests: oneNode, mean: mean("one node in memory", 1.4)},
-		{name: "large-synced", onlyRedis: true, tests: oneNode, mean: mean("one node, every write synced", 1.25),
+		{name: "large-writes", onlyRedis: true, tests: onOneNode, mean: mean("one node in memory", 1.4)},
+		{name: "large-synced", onlyRedis: true, tests: onOneNode, mean: mean("one node, every write synced", 1.25),
 			setup: setup{fsync: "always"}},
-		{name: "large-cluster", onlyRedis: true, tests: threeNodes, mean: mean("three nodes", 2.2),
+		{name: "large-cluster", onlyRedis: true, tests: onThreeNodes, mean: mean("three nodes", 2.2),
 			setup: setup{fsync: "always", replicas: 2, partitions: 1}},
 		{name: "pfadd-sinter", onlyRedis: true, mean: mean("PFADD and SINTER", 1.6), tests: []test{
 			{work: "PFADD, from 2,000 to 12,000 elements", load: sketches},

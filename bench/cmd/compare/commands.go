@@ -3,9 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -22,6 +23,7 @@ type commands struct {
 
 	connections, pipeline int
 	port                  port
+	latency               bool // the rounds also return the median and p99
 }
 
 const valueBytes = 64
@@ -41,22 +43,34 @@ func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
 	}
 	// Short runs warm the server up, and find the number of requests that take the time of a round.
 	inFlight := c.connections * c.pipeline * c.count()
-	var requests int
+	var last timing
 	for trial := 4 * inFlight; ; trial *= 3 {
-		perSecond, err := c.send(ctx, b, s, trial)
-		if err != nil {
+		var err error
+		if last, err = c.send(ctx, b, s, trial); err != nil {
 			return nil, err
 		}
 		// The rate is infinite if the run has taken less than a millisecond.
-		if wanted := perSecond * b.each.Seconds(); float64(trial) >= wanted/10 {
-			requests = (int(wanted)/inFlight + 1) * inFlight
+		if float64(trial) >= last.perSecond*b.each.Seconds()/10 {
 			break
 		}
 	}
-	return s.withCPU(func() (int64, float64, error) {
-		perSecond, err := c.send(ctx, b, s, requests)
-		return int64(requests), perSecond, err
-	}), nil
+	measure := s.withCPU(func() (int64, float64, error) {
+		// Each round corrects the number, so that a pause during the trial does not shorten them all.
+		requests := (int(last.perSecond*b.each.Seconds())/inFlight + 1) * inFlight
+		var err error
+		last, err = c.send(ctx, b, s, requests)
+		if math.IsInf(last.perSecond, 0) {
+			err = errors.New("a round took less than a millisecond: raise --each")
+		}
+		return int64(requests), last.perSecond, err
+	})
+	return func() ([]sample, error) {
+		samples, err := measure()
+		if c.latency {
+			samples = append(samples, sample{medianLatency, last.median}, sample{tailLatency, last.p99})
+		}
+		return samples, err
+	}, nil
 }
 
 // count returns the number of commands in the text.
@@ -105,8 +119,11 @@ func inTurn(steps ...step) load {
 	}
 }
 
-// send runs valkey-benchmark once, and returns the requests per second.
-func (c commands) send(ctx context.Context, b *bench, s *side, requests int, flags ...string) (float64, error) {
+// timing is the result of valkey-benchmark. The latencies are in milliseconds.
+type timing struct{ perSecond, median, p99 float64 }
+
+// send runs valkey-benchmark once.
+func (c commands) send(ctx context.Context, b *bench, s *side, requests int, flags ...string) (timing, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.each+5*time.Minute)
 	defer cancel()
 	program := []string{valkeyRelease.folder(b.dir) + "/bin/valkey-benchmark"}
@@ -114,12 +131,14 @@ func (c commands) send(ctx context.Context, b *bench, s *side, requests int, fla
 		s.addrs[c.port], c.connections, c.pipeline, requests, c.numbers, cmp.Or(c.size, valueBytes), c.text)
 	out, err := output(ctx, slices.Concat(program, flags, strings.Fields(args))...)
 	if err != nil {
-		return 0, err
+		return timing{}, err
 	}
-	// The last line is "command","requests per second", and then the latencies.
+	// The last line is "command","requests per second","mean","min","p50","p95","p99","max".
 	fields := strings.Split(out[strings.LastIndexByte(out, '\n')+1:], `","`)
-	if len(fields) < 3 {
-		return 0, fmt.Errorf("valkey-benchmark has printed no rate:\n%s", out)
+	if len(fields) != 8 {
+		return timing{}, fmt.Errorf("valkey-benchmark has printed no rate:\n%s", out)
 	}
-	return strconv.ParseFloat(fields[1], 64)
+	var t timing
+	_, err = fmt.Sscan(fields[1]+" "+fields[4]+" "+fields[6], &t.perSecond, &t.median, &t.p99)
+	return t, err
 }

@@ -43,14 +43,14 @@ func TestRunTest_StartsEachRoundWithAnotherSide(t *testing.T) {
 			return []sample{{rate, float64(len(order))}, {cpu, 1}}, nil
 		}, nil
 	}}
-	b := bench{rounds: 2}
+	var b bench
 	sides := []*side{{name: "a"}, {name: "b"}}
-	first, err := b.runTest(t.Context(), counting, sides)
+	first, err := b.runTest(t.Context(), counting, sides, 2)
 	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
 		t.Fatalf("runTest ran the sides in the order %q and returned %v, %v; want abba, and 1 and 4 for the first side",
 			order, first, err)
 	}
-	second, _ := b.runTest(t.Context(), counting, sides)
+	second, _ := b.runTest(t.Context(), counting, sides, 2)
 	mean := geometricMeans(test{}, append(first, second...))[0].sides[0].values
 	if got := mean.String(); got != "3.95 (2.24–5.66)" { // √(1 × 5) and √(4 × 8)
 		t.Error(got)
@@ -58,10 +58,7 @@ func TestRunTest_StartsEachRoundWithAnotherSide(t *testing.T) {
 }
 
 func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
-	root := t.TempDir()
-	if _, err := output(t.Context(), "cp", "-r", "../../../docs", "../../../README.md", root); err != nil {
-		t.Fatal(err)
-	}
+	root := copyOfDocs(t)
 	all := 0
 	for _, r := range allRows() {
 		var results []result
@@ -80,13 +77,9 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 	if all > 41 {
 		t.Errorf("%d targets are more than anybody checks: a new one must replace an old one", all)
 	}
-	table, _ := os.ReadFile(root + "/docs/performance.md")
+	table, _ := os.ReadFile(root + "/bench/README.md")
 	if want := fmt.Sprintf(" 0 were met and %d missed", all); !strings.Contains(string(table), want) {
-		t.Errorf("docs/performance.md does not say %q", want)
-	}
-	readme, _ := os.ReadFile(root + "/README.md")
-	if got := strings.Count(string(readme), " | 0.01 | 0.02 |\n"); got != 8 {
-		t.Errorf("%d rows of the README's table were replaced, want all 8:\n%s", got, readme)
+		t.Errorf("bench/README.md does not say %q", want)
 	}
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,31 +10,28 @@ import (
 	"time"
 )
 
-// publish replaces the lines of a row in the docs. The page names the machine in its first sentence.
-func (b *bench) publish(ctx context.Context, row string, results []result) error {
-	version, err := output(ctx, b.server, "version")
-	if err != nil {
-		return err
+func today() string { return time.Now().UTC().Format(time.DateOnly) }
+
+// publish saves the results of a row, and replaces its lines in the full tables.
+func (b *bench) publish(r row, results []result) error {
+	if r.inGuide() {
+		if err := b.guide.save(repository, r.name, results); err != nil {
+			return err
+		}
 	}
-	origin := fmt.Sprintf("%s, %s, %d rounds", time.Now().UTC().Format(time.DateOnly), version, b.rounds)
-	return updateDocs(repository, row, origin, results)
+	note := fmt.Sprintf("%s, %s, %d rounds", today(), b.guide.Origin.Version, b.roundsOf(r))
+	return updateDocs(repository, r.name, note, results)
 }
 
-// updateDocs writes the lines of a row, with a note about their origin, and its headlines.
+// updateDocs writes the lines of a row, with a note about their origin.
 func updateDocs(root, row, origin string, results []result) error {
-	table := root + "/docs/performance.md"
-	readme := root + "/README.md"
+	table := root + "/bench/README.md"
 	var lines string
 	for i, r := range results {
 		if i > 0 && r.work == results[i-1].work {
 			r.work = "" // the line above names it
 		}
 		lines += r.tableLine(row)
-		if r.headline != "" && r.metric == results[0].metric {
-			if err := replaceLines(readme, "| "+r.headline+" |", r.readmeLine()); err != nil {
-				return err
-			}
-		}
 	}
 	note := "- `" + row + "`: "
 	err := errors.Join(replaceLines(table, "| `"+row+"` |", lines), replaceLines(table, note, note+origin+"\n"))
@@ -52,13 +48,23 @@ func updateDocs(root, row, origin string, results []result) error {
 
 // replaceLines replaces the first run of lines that begin with a prefix.
 func replaceLines(path, prefix, lines string) error {
+	return replace(path, `(?m)((?:^`+regexp.QuoteMeta(prefix)+`.*\n)+)`, lines)
+}
+
+// replaceBlock replaces the lines between the comments bench-NAME:begin and bench-NAME:end.
+func replaceBlock(path, name, lines string) error {
+	return replace(path, `(?s)<!-- bench-`+name+`:begin.*?\n(.*?)<!-- bench-`+name+`:end`, "\n"+lines+"\n")
+}
+
+// replace replaces the first group of a regular expression in a file.
+func replace(path, pattern, lines string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	at := regexp.MustCompile(`(?m)(^` + regexp.QuoteMeta(prefix) + `.*\n)+`).FindIndex(text)
+	at := regexp.MustCompile(pattern).FindSubmatchIndex(text)
 	if at == nil {
-		return fmt.Errorf("%s has no place for the result: add a line that begins with %q", path, prefix)
+		return fmt.Errorf("%s has no place for the result: add lines that match %s", path, pattern)
 	}
-	return os.WriteFile(path, slices.Replace(text, at[0], at[1], []byte(lines)...), 0o644)
+	return os.WriteFile(path, slices.Replace(text, at[2], at[3], []byte(lines)...), 0o644)
 }

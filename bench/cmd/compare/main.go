@@ -4,12 +4,16 @@
 //	make bench-peers ROWS=resp-p16,memory              some rows; ARGS=--list names them
 //	make bench-sweep ARGS="--only ZADD"                the sweep of all commands (sweep.txt), or of some
 //	make bench-peers ARGS=--update-docs                and write the results into the docs
-//	make bench-peers ROWS=readme ARGS="--against FILE" the README's rows beside another vega-server
+//	make bench-peers ROWS=guide ARGS="--against FILE"  the guide's rows beside another vega-server
+//	make bench-guide                                   measure and draw docs/performance.md
 //
 // A row (rows.go) starts the servers of each side (sides.go), and runs its tests on them. Each round of a test
 // begins with another side, so that a drift of the machine's speed affects all. The load comes from
 // valkey-benchmark (commands.go), or from package workload through a client library (libraries.go).
 // CPU time and memory come from the Linux kernel, in the same way for every server.
+//
+// Every row has lines in bench/README.md (docs.go). The rows of the guide (guide_rows.go) are also saved in
+// bench/guide.json (guide.go), which is the only source of the charts (chart.go) and of the README's table.
 package main
 
 import (
@@ -31,6 +35,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // bench is one run of the program.
@@ -41,10 +47,12 @@ type bench struct {
 	server, against string
 	dir, libraries  string
 	profiles        string
+	cgroup          string
 	updateDocs      bool
 	only            regexp.Regexp
 
 	peers []product // Redis and Valkey, or the other build
+	guide guide     // only with updateDocs
 }
 
 // repository is the root of the repository: the program runs in the folder bench.
@@ -52,8 +60,10 @@ const repository = ".."
 
 func main() {
 	var b bench
-	names := flag.String("rows", "all", "rows to run, separated by commas; or all, or readme")
+	names := flag.String("rows", "all", "rows to run, separated by commas; or all, or guide")
 	list := flag.Bool("list", false, "list the rows and exit")
+	redraw := flag.Bool("redraw", false, "draw the guide from its saved results and exit")
+	flag.StringVar(&b.cgroup, "cgroup", "", "create cgroups below this `directory`; default: the program's own cgroup")
 	flag.IntVar(&b.rounds, "rounds", 5, "rounds of each test; each side runs once in a round")
 	flag.DurationVar(&b.each, "each", 3*time.Second, "how long one side runs in one round")
 	flag.BoolVar(&b.quick, "quick", false, "a tenth of the data and time: to try a row, not to quote it")
@@ -62,7 +72,7 @@ func main() {
 	flag.StringVar(&b.dir, "dir", "results", "a folder on a disk, for the peers' programs and the servers' files")
 	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs", "where to install asynq and BullMQ")
 	flag.StringVar(&b.profiles, "server-profiles", "", "run no peers, and write CPU profiles into this folder")
-	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results into docs/performance.md and README.md")
+	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results into bench/README.md and the guide")
 	flag.TextVar(&b.only, "only", regexp.MustCompile(""),
 		"run only the tests whose description matches this regular expression")
 	flag.Parse()
@@ -71,6 +81,12 @@ func main() {
 			for _, t := range r.tests {
 				fmt.Printf("%-20s %s\n", r.name, t.work)
 			}
+		}
+		return
+	}
+	if *redraw {
+		if err := drawGuide(repository); err != nil {
+			log.Fatal(err)
 		}
 		return
 	}
@@ -89,7 +105,17 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 	if err := b.prepare(ctx); err != nil {
 		return err
 	}
+	if b.updateDocs {
+		o, err := b.origin(ctx)
+		if err == nil {
+			b.guide, err = openGuide(repository, o, rows)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	for _, r := range rows {
+		log.Print("measuring ", r.name)
 		results, err := b.runRow(ctx, r)
 		if r.ranked {
 			slices.SortFunc(results, func(a, b result) int { return cmp.Compare(b.ratio(), a.ratio()) })
@@ -101,14 +127,17 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 			results = results[:min(10, len(results))]
 		}
 		if err == nil && b.updateDocs {
-			err = b.publish(ctx, r.name, results)
+			err = b.publish(r, results)
 		}
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return errors.Join(failures, ctx.Err())
 		}
 		if err != nil { // the other rows still run
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", r.name, err))
 		}
+	}
+	if failures == nil && b.updateDocs && slices.ContainsFunc(rows, row.inGuide) {
+		return drawGuide(repository)
 	}
 	return failures
 }
@@ -118,8 +147,8 @@ func chooseRows(names string) (chosen []row, err error) {
 	switch names {
 	case "all":
 		return all, nil
-	case "readme":
-		return slices.DeleteFunc(all, func(r row) bool { return r.tests[0].headline == "" && r.mean.headline == "" }), nil
+	case "guide":
+		return guideRows(), nil
 	}
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(all, func(r row) bool { return r.name == name })
@@ -179,6 +208,13 @@ func (b *bench) scaled(n int) int {
 	return n
 }
 
+func (b *bench) roundsOf(r row) int {
+	if r.once {
+		return 1
+	}
+	return b.rounds
+}
+
 // hasTargets reports whether the peers run that the targets are about.
 func (b *bench) hasTargets() bool { return b.against == "" && b.profiles == "" }
 
@@ -203,6 +239,13 @@ func (b *bench) products(r row) []product {
 
 // runRow starts the servers of a row, and runs its tests.
 func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
+	if r.setup.inContainers {
+		r.setup.cgroups, err = clustertest.NewCgroups(b.cgroup, containerBytes)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, r.setup.cgroups.Close()) }()
+	}
 	var sides []*side
 	for _, start := range b.products(r) {
 		s := new(side)
@@ -220,7 +263,7 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 			r.mean = test{} // its target is about all tests
 			continue
 		}
-		measured, err := b.runTest(ctx, t, sides)
+		measured, err := b.runTest(ctx, t, sides, b.roundsOf(r))
 		if err != nil {
 			return results, fmt.Errorf("%s: %w", t.work, err)
 		}
@@ -241,15 +284,18 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 }
 
 // runTest measures each side once in each round. It returns a result for each metric.
-func (b *bench) runTest(ctx context.Context, t test, sides []*side) (results []result, err error) {
+func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (results []result, err error) {
 	rounds := make([]round, len(sides))
 	for i, s := range sides {
+		if err := s.findLeader(ctx); err != nil {
+			return nil, err
+		}
 		rounds[i], err = t.load(ctx, b, s)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
-	for first := range b.rounds {
+	for first := range count {
 		for turn := range sides {
 			i := (first + turn) % len(sides)
 			runtime.GC() // one library must not pay for the garbage of another

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// metric is a measured quantity, named by its unit. Only for rate is a higher value better.
+// metric is a measured quantity, named by its unit.
 type metric string
 
 const (
@@ -21,7 +21,12 @@ const (
 	bytesPerEntry metric = "B per entry" // resident memory
 	misses        metric = "% misses"    // of the reads of a cache
 	heldData      metric = "MB of values"
+	medianLatency metric = "ms (median)"
+	tailLatency   metric = "ms (p99)"
+	capacity      metric = "MiB of data" // keys and values in a full container
 )
+
+func (m metric) higherIsBetter() bool { return m == rate || m == capacity }
 
 type sample struct {
 	metric metric
@@ -81,7 +86,7 @@ type result struct {
 func (r result) sortPeers() {
 	peers := r.sides[1:]
 	slices.SortFunc(peers, func(a, b measured) int { return cmp.Compare(a.values.median(), b.values.median()) })
-	if r.metric == rate {
+	if r.metric.higherIsBetter() {
 		slices.Reverse(peers)
 	}
 }
@@ -133,7 +138,7 @@ func (r result) verdict() string {
 	}
 	sign := "≤ "
 	isMet := values.median() <= limit
-	if r.metric == rate {
+	if r.metric.higherIsBetter() {
 		sign = "≥ "
 		isMet = values.median() >= limit
 	}
@@ -143,10 +148,10 @@ func (r result) verdict() string {
 	return sign + text + " " + missed
 }
 
-// releaseNumber matches the version in the name of a peer. docs/performance.md names each version once.
+// releaseNumber matches the version in the name of a peer. bench/README.md names each version once.
 var releaseNumber = regexp.MustCompile(` \d+\.\d+\.\d+$`)
 
-// tableLine returns the line for docs/performance.md.
+// tableLine returns the line for bench/README.md.
 func (r result) tableLine(row string) string {
 	ours := r.sides[0].values
 	var ratios []string
@@ -156,17 +161,4 @@ func (r result) tableLine(row string) string {
 	}
 	return fmt.Sprintf("| `%s` | %s | %s %s | %s | %s\n",
 		row, r.work, format(ours.median()), r.metric, strings.Join(ratios, "; "), r.verdict())
-}
-
-// readmeLine returns the line for the README, which has a column for Redis and one for Valkey.
-func (r result) readmeLine() string {
-	line := "| " + r.headline
-	for _, column := range []string{"Redis", "Valkey"} {
-		for _, peer := range r.sides[1:] {
-			if strings.HasPrefix(peer.name, column) {
-				line += " | " + format(r.sides[0].values.over(peer.values).median())
-			}
-		}
-	}
-	return line + " |\n"
 }

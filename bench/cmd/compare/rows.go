@@ -20,6 +20,7 @@ type row struct {
 	withEtcd     bool // etcd is a peer, too, and the targets are about it
 	withoutRedis bool
 	onlyRedis    bool // Valkey is no peer
+	once         bool // a round uses the servers up, so there is only one
 	ranked       bool // the results are sorted, the worst ratio first, and the docs get the first ten
 	// baseline is the name of a peer that is our own build with one partition, and with small
 	// values if the load has a choice. The targets are then about it. "": there is none.
@@ -28,10 +29,9 @@ type row struct {
 
 // test is one kind of work.
 type test struct {
-	work     string
-	load     load
-	targets  targets
-	headline string // the cells for workload and client in the README's table; "": it is not there
+	work    string
+	load    load
+	targets targets
 }
 
 // load prepares a side for a test, and returns the function that measures it once.
@@ -41,33 +41,31 @@ type round func() ([]sample, error)
 
 // allRows returns the rows in the order of the table.
 func allRows() []row {
-	return slices.Concat(oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(), pipelineRows(),
-		cacheRows(), []row{sweepRow()})
+	return slices.Concat(guideRows(), oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(),
+		pipelineRows(), cacheRows(), []row{sweepRow()})
 }
 
 const (
 	getKey = "GET key:__rand_int__"
 	setKey = "SET key:__rand_int__ __data__"
-
-	byBenchmark = " | valkey-benchmark" // ends a headline
 )
 
 func oneNodeRows() []row {
 	resp := func(text string, pipeline int) load {
 		return commands{text: text, fill: setKey, numbers: 1_000_000, connections: 50, pipeline: pipeline}.load
 	}
-	respRow := func(pipeline int, get, set targets, headline string) row {
+	respRow := func(pipeline int, get, set targets) row {
 		work := fmt.Sprintf(", 50 connections, pipeline %d, in memory", pipeline)
 		return row{name: fmt.Sprint("resp-p", pipeline), tests: []test{
-			{"RESP GET" + work, resp(getKey, pipeline), get, headline},
-			{"RESP SET" + work, resp(setKey, pipeline), set, ""},
+			{"RESP GET" + work, resp(getKey, pipeline), get},
+			{"RESP SET" + work, resp(setKey, pipeline), set},
 		}}
 	}
 	nativeRow := func(name string, callers, batch int, t targets) row {
 		work := fmt.Sprintf(", %d goroutines, %d per call: our client against rueidis on Redis", callers, batch)
 		return row{name: name, tests: []test{
-			{"GET" + work, calls{workload.Read, callers, batch, valueBytes}.load, t, ""},
-			{"SET" + work, calls{workload.Update, callers, batch, valueBytes}.load, t, ""},
+			{"GET" + work, calls{workload.Read, callers, batch, valueBytes}.load, t},
+			{"SET" + work, calls{workload.Update, callers, batch, valueBytes}.load, t},
 		}}
 	}
 	synced := setup{fsync: "always"}
@@ -77,24 +75,23 @@ func oneNodeRows() []row {
 		{name: "fsync-always", setup: synced, tests: []test{{
 			"RESP SET, 50 connections, no pipeline, fsync always", resp(setKey, 1),
 			targets{rate: {ratio: 1.15}, cpu: {ratio: 0.95}},
-			"One node: `SET`, synced to disk" + byBenchmark,
 		}}},
-		respRow(1, level, level, ""),
-		respRow(16, ahead, ahead, "One node: pipelined `GET`"+byBenchmark),
-		respRow(100, nil, targets{cpu: {ratio: 0.6}}, ""),
+		respRow(1, level, level),
+		respRow(16, ahead, ahead),
+		respRow(100, nil, targets{cpu: {ratio: 0.6}}),
 		nativeRow("native", 1000, 1, targets{rate: {ratio: 2}}),
 		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}}),
 		{name: "jobs", setup: synced, tests: []test{
-			{"asynq, every write synced", jobs("asynq", atLeader), level, ""},
-			{"bullmq, every write synced", jobs("bullmq", atLeader), level, ""},
+			{"asynq, every write synced", jobs("asynq", atLeader), level},
+			{"bullmq, every write synced", jobs("bullmq", atLeader), level},
 		}},
 		{name: "restart", setup: setup{snapshots: true}, tests: []test{{
 			"restart after kill -9 with 5,000,000 entries", restart,
-			targets{seconds: {ratio: 0.5}}, "",
+			targets{seconds: {ratio: 0.5}},
 		}}},
 		{name: "memory", tests: []test{{
 			"5,000,000 entries of 16 B keys and 64 B values, in memory", memory,
-			targets{bytesPerEntry: {absolute: 108}}, "",
+			targets{bytesPerEntry: {absolute: 108}},
 		}}},
 	}
 }
@@ -140,23 +137,22 @@ func clusterRows() []row {
 	}
 	return []row{
 		{name: "quorum-writes", setup: twoReplicas, withEtcd: true, tests: []test{{
-			"quorum writes of 100 B, 1,000 callers, fsync always", writes.load, targets{rate: {ratio: 8}}, "",
+			"quorum writes of 100 B, 1,000 callers, fsync always", writes.load, targets{rate: {ratio: 8}},
 		}}},
 		{name: "linearizable-reads", setup: twoReplicas, withEtcd: true, tests: []test{{
 			"linearizable reads (Redis and Valkey: from the primary), 1,000 callers", reads.load,
 			targets{rate: {ratio: 18}},
-			"Three nodes: reads from 1,000 goroutines | VegaDB's Go client (Redis: rueidis)",
 		}}},
 		{name: "limiter", setup: oneGroup, tests: []test{{
 			"a token bucket at the leader, 200 connections, no pipeline",
 			commands{script: limiterScript, text: "{limiter}:__rand_int__ 100", connections: 200, pipeline: 1}.load,
-			nil, "",
+			nil,
 		}}},
 		{name: "queue", setup: oneGroup, tests: queues, mean: test{
-			"a queue: geometric mean", nil, targets{rate: {ratio: 0.6}}, "Three nodes: a job queue in Lua | rueidis",
+			"a queue: geometric mean", nil, targets{rate: {ratio: 0.6}},
 		}},
 		{name: "queue-slow-disk", setup: slowDisks, tests: queues, mean: test{
-			"a queue, each sync 20 ms slower: geometric mean", nil, targets{rate: {ratio: 1}}, "",
+			"a queue, each sync 20 ms slower: geometric mean", nil, targets{rate: {ratio: 1}},
 		}},
 		{name: "cluster-jobs", setup: oneGroup, tests: []test{
 			{work: "asynq, at the leader", load: jobs("asynq", atLeader)},
@@ -167,7 +163,7 @@ func clusterRows() []row {
 		}},
 		{name: "failover", setup: manyGroups(), withoutRedis: true, tests: []test{{
 			"node killed, 12 times: the longest time until each partition takes a write", failover,
-			targets{seconds: {absolute: 1.5}}, "",
+			targets{seconds: {absolute: 1.5}},
 		}}},
 	}
 }
@@ -189,19 +185,16 @@ func pipelineRows() []row {
 		{name: "plain-clients", setup: oneGroup, tests: []test{
 			pipelined(getKey, atLeader, 50, 1, nil),
 			pipelined(setKey, atLeader, 50, 1, nil),
-		}, mean: test{work: "GET and SET without a pipeline: geometric mean",
-			headline: "Three nodes: `GET` and `SET`, no pipelining" + byBenchmark}},
+		}, mean: test{work: "GET and SET without a pipeline: geometric mean"}},
 		{name: "pipelined-writes", setup: oneGroup, tests: []test{
 			pipelined(setKey, atLeader, 20, 50, nil),
 			pipelined("HSET hash __rand_int__ __data__", atLeader, 20, 50, nil),
 			pipelined("RPUSH list __rand_int__", atLeader, 20, 50, nil),
-		}, mean: test{work: "three kinds of write: geometric mean", targets: targets{cpu: {ratio: 1}},
-			headline: "Three nodes: pipelined writes" + byBenchmark}},
+		}, mean: test{work: "three kinds of write: geometric mean", targets: targets{cpu: {ratio: 1}}}},
 		{name: "pipelined-reads", setup: oneGroup, tests: []test{
 			pipelined(getKey, atLeader, 50, 16, nil),
 			pipelined(getKey, atLeader, 20, 50, nil),
-		}, mean: test{work: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}},
-			headline: "Three nodes: pipelined reads" + byBenchmark}},
+		}, mean: test{work: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}}}},
 		{name: "follower", setup: oneGroup, tests: []test{
 			pipelined("LPUSH list __data__", atFollower, 1, 50, nil),
 			pipelined(getKey, atFollower, 4, 50, targets{cpu: {ratio: 2.2}}),

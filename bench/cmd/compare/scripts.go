@@ -37,6 +37,12 @@ redis.call('DEL', q .. id .. ':lock', q .. id)
 event('completed', id)
 return #job`
 
+// tablesScript calls no command. Of the row lua, it compares worst with Redis.
+const tablesScript = `local t, s = {}, 0
+for i = 1, 500 do t[#t + 1] = {id = i, n = i * 2} end
+for _, v in ipairs(t) do s = s + v.id + v.n end
+return s`
+
 // addToFilter adds items to a Bloom filter of 27 MB in a script. The baseline has as many bytes in
 // small filters, because a single one would soon be full and grow.
 func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
@@ -74,10 +80,7 @@ func scriptRows() []row {
 		tests: []test{
 			lua("arithmetic", "local s = 0 for i = 1, 10000 do s = s + i % 7 * 2 end return s"),
 			lua("calls", "local function f(n) if n < 2 then return n end return f(n - 1) + f(n - 2) end return f(16)"),
-			lua("tables", `local t, s = {}, 0
-for i = 1, 500 do t[#t + 1] = {id = i, n = i * 2} end
-for _, v in ipairs(t) do s = s + v.id + v.n end
-return s`),
+			lua("tables", tablesScript),
 			lua("strings", `local t = {}
 for i = 1, 300 do t[#t + 1] = string.sub('job:' .. i .. ':lock', 5, -6) end
 return #table.concat(t, ',')`),
@@ -95,8 +98,7 @@ for i = 1, 20 do
 end
 return n`),
 		},
-		mean: test{work: "six kinds of pure Lua: geometric mean",
-			headline: "One node: computation in Lua" + byBenchmark},
+		mean: test{work: "six kinds of pure Lua: geometric mean"},
 	}, {
 		name: "large-value", setup: setup{partitions: 1}, withoutRedis: true, baseline: "filters of 1 kB",
 		tests: []test{{

@@ -33,10 +33,17 @@ type setup struct {
 	replicas   int
 	partitions int           // of VegaDB; 0: its default
 	syncDelay  time.Duration // added to each sync
+	// inContainers limits each server to containerBytes. VegaDB then chooses its own limit for the data,
+	// and Redis gets three quarters as its maxmemory.
+	inContainers bool
+	cgroups      *clustertest.Cgroups // set by runRow, if inContainers
 }
 
-// prefix returns the command that makes a server's syncs slower.
+// prefix returns the command that limits a server's memory or makes its syncs slower.
 func (u setup) prefix() []string {
+	if u.inContainers {
+		return slices.Clone(u.cgroups.Prefix)
+	}
 	if u.syncDelay == 0 {
 		return nil
 	}
@@ -176,16 +183,21 @@ func (b *bench) vega(name, program string) product {
 			}
 			return workload.Native{Client: db}, err
 		}
-		if o.Standalone {
-			s.addrs[atLeader] = c.Node(1).Addr
-			return nil
-		}
-		leader, err := c.Leader(ctx, 0)
-		if err == nil {
-			s.addrs = [...]string{leader.Addr, c.Others(leader)[0].Addr}
-		}
-		return err
+		s.addrs[atLeader] = c.Node(1).Addr
+		return s.findLeader(ctx)
 	}
+}
+
+// findLeader updates the addresses of a cluster of VegaDB, whose leader can change.
+func (s *side) findLeader(ctx context.Context) error {
+	if s.cluster == nil || len(s.processes) == 1 {
+		return nil
+	}
+	leader, err := s.cluster.Leader(ctx, 0)
+	if err == nil {
+		s.addrs = [...]string{leader.Addr, s.cluster.Others(leader)[0].Addr}
+	}
+	return err
 }
 
 // baseline is the measured build with one partition.
@@ -258,6 +270,9 @@ func (b *bench) redis(r release) product {
 				"--save", "", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")
 			if u.fsync != "" {
 				d.Command = append(d.Command, "--appendonly", "yes", "--appendfsync", u.fsync)
+			}
+			if u.inContainers {
+				d.Command = append(d.Command, "--maxmemory", fmt.Sprint(containerBytes/4*3))
 			}
 			if d != primary {
 				d.Command = append(d.Command, "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"fmt"
+	"html"
+	"strings"
+)
+
+// chart is a bar chart with a group of bars for each test, and a bar for each server.
+type chart struct {
+	file, title, subtitle string
+	metric                metric
+	having                string  // selects the tests whose description contains it
+	fullScale             float64 // the value of a bar of full length; 0: the largest of each group
+}
+
+const (
+	aboutRates     = "Operations per second. Longer is better. Each workload has its own scale."
+	aboutLatencies = "Median (solid) and 99th percentile (pale). Shorter is better. Each workload has its own scale."
+	aboutCapacity  = "Keys and values stored before the first refused write. Longer is better."
+)
+
+var charts = []chart{
+	{"throughput-node.svg", "Throughput of one node", aboutRates, rate, oneNode, 0},
+	{"throughput-cluster.svg", "Throughput of three nodes", aboutRates, rate, threeNodes, 0},
+	{"latency-alone.svg", "Latency for a lone client", aboutLatencies, medianLatency, oneClient, 0},
+	{"latency-loaded.svg", "Latency with 50 busy clients", aboutLatencies, medianLatency, manyClients, 0},
+	{"capacity.svg", "Data that fits into 1 GiB", aboutCapacity, capacity, "", containerBytes >> 20},
+}
+
+// The layout, in pixels.
+const (
+	chartWidth, margin        = 840, 24
+	headerHeight, footHeight  = 76, 36
+	groupHeight, barSpacing   = 76, 19
+	barLeft, barWidth, barTop = 320, 270, 12
+)
+
+// The chart has its own background, because a page's theme can differ from the one that the browser reports.
+const chartStyle = `<style>
+svg { --paper: #fff; --ink: #1f2328; --faint: #59636e; --rule: #d8dee4; --worse: #b3500a; --better: #1a7f37 }
+@media (prefers-color-scheme: dark) {
+  svg { --paper: #151b23; --ink: #f0f6fc; --faint: #9ea7b3; --rule: #343c46; --worse: #f0a04b; --better: #56d364 }
+}
+text { font: 12px -apple-system, "Segoe UI", Helvetica, Arial, sans-serif; fill: var(--ink) }
+.card { fill: var(--paper); stroke: var(--rule) }
+.title { font-size: 19px; font-weight: 600 } .work { font-size: 14px; font-weight: 600 }
+.faint { fill: var(--faint) } .end { text-anchor: end } .pale { opacity: .35 }
+.worse { fill: var(--worse); font-weight: 600 } .better { fill: var(--better); font-weight: 600 }
+.VegaDB { fill: #3b82f6 } .Redis { fill: #d9695f } .Valkey { fill: #8b95a5 }
+</style>
+`
+
+// canvas collects the elements of an SVG image.
+type canvas struct{ strings.Builder }
+
+func (c *canvas) text(x, y int, class, text string) {
+	fmt.Fprintf(c, `<text x="%d" y="%d" class="%s">%s</text>`+"\n", x, y, class, html.EscapeString(text))
+}
+
+// bar draws a share of the full length, and returns where it ends.
+func (c *canvas) bar(y int, class string, share float64) int {
+	width := max(int(share*barWidth), 1)
+	fmt.Fprintf(c, `<rect x="%d" y="%d" width="%d" height="14" rx="2" class="%s"/>`+"\n", barLeft, y, width, class)
+	return barLeft + width
+}
+
+func (c chart) draw(figures []figure, footer string) string {
+	var body canvas
+	body.text(margin, 38, "title", c.title)
+	body.text(margin, 60, "faint", c.subtitle)
+	compared := "VegaDB's result is"
+	if c.metric == medianLatency {
+		compared = "VegaDB's median is"
+	}
+	body.text(chartWidth-margin, 60, "faint end", compared)
+	y := headerHeight
+	for _, f := range figures {
+		repeatsLatency := f.Metric == rate && strings.HasSuffix(f.Work, oneClient)
+		if f.Metric != c.metric || !strings.Contains(f.Work, c.having) || repeatsLatency {
+			continue
+		}
+		outer := f
+		if f.Metric == medianLatency {
+			outer, _ = findFigure(figures, f.Work, tailLatency)
+		}
+		c.drawGroup(&body, y, f, outer)
+		y += groupHeight
+	}
+	body.text(margin, y+18, "faint", footer)
+	height := y + footHeight
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d">
+<title>%s</title>
+%s<rect x=".5" y=".5" width="%d" height="%d" rx="8" fill="#fff" class="card"/>
+%s</svg>
+`, chartWidth, height, c.title, chartStyle, chartWidth-1, height-1, body.String())
+}
+
+// drawGroup draws the bars of one test. If outer has another metric than f, it gets pale bars.
+func (c chart) drawGroup(body *canvas, top int, f, outer figure) {
+	fmt.Fprintf(body, `<path d="M%d %d.5H%d" class="card"/>`+"\n", margin, top, chartWidth-margin)
+	nodes, work, _ := strings.Cut(f.Work, ": ")
+	work, details, _ := strings.Cut(work, ", ")
+	if f.Metric != rate { // the chart has both one node and three
+		details = strings.ToLower(nodes) + ", " + details
+	}
+	body.text(margin, top+34, "work", strings.ToUpper(work[:1])+work[1:])
+	body.text(margin, top+52, "faint", details)
+	scale := c.fullScale
+	for _, values := range outer.Values {
+		scale = max(scale, values.median())
+	}
+	for i, server := range servers {
+		y := top + barTop + i*barSpacing
+		baseline := y + 11
+		value := f.Values[server].median()
+		body.text(barLeft-8, baseline, "faint end", server)
+		end := body.bar(y, server, value/scale)
+		label := f.text(server)
+		if outer.Metric != f.Metric {
+			end = body.bar(y, server+" pale", outer.Values[server].median()/scale)
+			label = strings.TrimSuffix(label, " ms") + " / " + outer.text(server)
+		}
+		body.text(end+6, baseline, "value", label)
+		if i > 0 {
+			ratio := f.Values[servers[0]].median() / value
+			body.text(chartWidth-margin, baseline, "end "+judge(f.Metric, ratio), format(ratio)+" × "+server+"'s")
+		}
+	}
+}
+
+// judge returns the style of a ratio. Differences of up to a tenth are not highlighted.
+func judge(m metric, ratio float64) string {
+	switch {
+	case ratio >= 0.9 && ratio <= 1.1:
+		return "faint"
+	case (ratio > 1) == m.higherIsBetter():
+		return "better"
+	}
+	return "worse"
+}

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+const guideFile = "/bench/guide.json"
+
+// guide has the raw results behind docs/performance.md and the README. They all have one origin.
+type guide struct {
+	Origin origin
+	Date   string
+	Rows   map[string][]figure
+}
+
+// origin is everything that must be equal for two results to appear on the same page.
+type origin struct {
+	Version, SHA256 string // of vega-server
+	Peers, Machine  string
+	Rounds          int
+	Each            time.Duration
+}
+
+// figure is one metric of one test.
+type figure struct {
+	Work   string
+	Metric metric
+	Values map[string]series // by the names in servers
+}
+
+var servers = []string{"VegaDB", "Redis", "Valkey"}
+
+func (r row) inGuide() bool { return strings.HasPrefix(r.name, "guide-") }
+
+func (b *bench) origin(ctx context.Context) (origin, error) {
+	version, versionErr := output(ctx, b.server, "version")
+	program, programErr := os.ReadFile(b.server)
+	cpus, cpusErr := os.ReadFile("/proc/cpuinfo")
+	model := runtime.GOARCH
+	if match := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(cpus); match != nil {
+		model = string(match[1])
+	}
+	return origin{
+		Version: version,
+		SHA256:  fmt.Sprintf("%x", sha256.Sum256(program)),
+		Peers:   fmt.Sprintf("Redis %s and Valkey %s", redisRelease.version, valkeyRelease.version),
+		Machine: fmt.Sprintf("%d cores (%s)", runtime.NumCPU(), model),
+		Rounds:  b.rounds,
+		Each:    b.each,
+	}, errors.Join(versionErr, programErr, cpusErr)
+}
+
+func readGuide(root string) (g guide, err error) {
+	text, err := os.ReadFile(root + guideFile)
+	if err == nil {
+		err = json.Unmarshal(text, &g)
+	}
+	return g, err
+}
+
+// openGuide returns the guide to which a run adds its rows. A run with another origin than the saved
+// one starts an empty guide, so it must measure all rows of the guide or none.
+func openGuide(root string, o origin, rows []row) (guide, error) {
+	saved, err := readGuide(root)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return guide{}, err
+	}
+	if saved.Origin == o {
+		return saved, nil
+	}
+	leftOut := func(wanted row) bool {
+		return !slices.ContainsFunc(rows, func(r row) bool { return r.name == wanted.name })
+	}
+	if slices.ContainsFunc(rows, row.inGuide) && slices.ContainsFunc(guideRows(), leftOut) {
+		return guide{}, fmt.Errorf("the guide cannot mix builds, machines or rounds: "+
+			"measure all of it with --rows guide\nsaved: %v\nnow:   %v", saved.Origin, o)
+	}
+	return guide{Origin: o, Date: today(), Rows: map[string][]figure{}}, nil
+}
+
+// save replaces the results of a row.
+func (g guide) save(root, row string, results []result) error {
+	g.Rows[row] = nil
+	for _, r := range results {
+		f := figure{r.work, r.metric, map[string]series{}}
+		for _, side := range r.sides {
+			f.Values[releaseNumber.ReplaceAllString(side.name, "")] = side.values
+		}
+		g.Rows[row] = append(g.Rows[row], f)
+	}
+	text, err := json.Marshal(g)
+	if err != nil {
+		return err
+	}
+	lines := strings.ReplaceAll(string(text), `{"Work"`, "\n"+`{"Work"`) // one line for each figure
+	return os.WriteFile(root+guideFile, []byte(lines+"\n"), 0o644)
+}
+
+// drawGuide writes the charts and the generated lines of the pages from the saved results.
+func drawGuide(root string) error {
+	g, err := readGuide(root)
+	if err != nil {
+		return err
+	}
+	var figures []figure
+	for _, r := range guideRows() {
+		if len(g.Rows[r.name]) == 0 {
+			return fmt.Errorf("the guide lacks a row: measure it with --rows %s --update-docs", r.name)
+		}
+		figures = append(figures, g.Rows[r.name]...)
+	}
+	table, err := summary(figures)
+	if err != nil {
+		return err
+	}
+	release := regexp.MustCompile(`\d[^+ ]*`).FindString(g.Origin.Version) // without the commit
+	versions := fmt.Sprintf("VegaDB %s, %s", release, g.Origin.Peers)
+	folder := root + "/docs/performance"
+	err = os.MkdirAll(folder, 0o755)
+	for _, c := range charts {
+		svg := c.draw(figures, versions+" on "+g.Origin.Machine)
+		err = errors.Join(err, os.WriteFile(folder+"/"+c.file, []byte(svg), 0o644))
+	}
+	method := fmt.Sprintf("We measured %s on %s, on a machine with %s. "+
+		"Each speed is the median of %d rounds of about %g s, in which the servers take turns.\n",
+		versions, g.Date, g.Origin.Machine, g.Origin.Rounds, g.Origin.Each.Seconds())
+	page := root + "/docs/performance.md"
+	return errors.Join(err, replaceBlock(page, "method", method), replaceBlock(page, "summary", table),
+		replaceBlock(root+"/README.md", "summary", table))
+}
+
+// summary returns the table of the README.
+func summary(figures []figure) (string, error) {
+	table := "| | " + strings.Join(servers, " | ") + " |\n|---|--:|--:|--:|\n"
+	for _, line := range []struct {
+		work   string
+		metric metric
+	}{
+		{oneNode + "pipelined GET", rate},
+		{oneNode + "SET synced to disk" + manyClients, rate},
+		{oneNode + "Lua that only computes", rate},
+		{threeNodes + "GET at the leader" + manyClients, rate},
+		{threeNodes + "SET" + manyClients, rate},
+		{threeNodes + "pipelined SET", rate},
+		{threeNodes + "BullMQ jobs", rate},
+		{threeNodes + "GET at a follower" + oneClient, medianLatency},
+		{threeNodes + "SET" + oneClient, medianLatency},
+	} {
+		f, found := findFigure(figures, line.work, line.metric)
+		if !found {
+			return "", fmt.Errorf("there is no result for %q: measure it with --rows guide --update-docs", line.work)
+		}
+		table += "| " + strings.TrimSuffix(line.work, manyClients)
+		for _, server := range servers {
+			table += " | " + f.text(server)
+		}
+		table += " |\n"
+	}
+	return table, nil
+}
+
+func findFigure(figures []figure, workPrefix string, m metric) (figure, bool) {
+	for _, f := range figures {
+		if f.Metric == m && strings.HasPrefix(f.Work, workPrefix) {
+			return f, true
+		}
+	}
+	return figure{}, false
+}
+
+// text returns the median of a server with its unit.
+func (f figure) text(server string) string {
+	v := f.Values[server].median()
+	switch {
+	case f.Metric == rate:
+		return format(v) + "/s"
+	case f.Metric == capacity:
+		return format(v) + " MiB"
+	case v < 0.1:
+		return fmt.Sprintf("%.3f ms", v)
+	}
+	return format(v) + " ms"
+}

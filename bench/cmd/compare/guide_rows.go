@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/tools/workload"
+)
+
+// The guide's tests are described as "servers: request, details". Charts select them by these parts.
+const (
+	oneNode    = "One node: "
+	threeNodes = "Three nodes: "
+
+	oneClient   = ", one client"
+	manyClients = ", 50 clients"
+	inPipelines = ", 50 clients, 16 commands at a time"
+)
+
+// guideRows returns the rows behind docs/performance.md. Tests with heavy writes come last in a row,
+// so that their snapshots do not disturb the others.
+func guideRows() []row {
+	request := func(text string, at port, connections, pipeline int) load {
+		c := commands{text: text, numbers: 100_000, connections: connections, pipeline: pipeline, port: at}
+		c.latency = pipeline == 1
+		if text == getKey {
+			c.fill = setKey
+		}
+		return c.load
+	}
+	lone := func(work, text string, at port) test {
+		return test{work: work + oneClient, load: request(text, at, 1, 1)}
+	}
+	many := func(work, text string, at port) test {
+		return test{work: work + manyClients, load: request(text, at, 50, 1)}
+	}
+	pipelined := func(work, text string) test {
+		return test{work: work + inPipelines, load: request(text, atLeader, 50, 16)}
+	}
+	script := func(work, text, key string) test {
+		c := commands{script: text, text: key + ":__rand_int__ 100", connections: 4, pipeline: 4}
+		return test{work: work + ", 4 clients, 4 scripts at a time", load: c.load}
+	}
+	bullMQ := func(ctx context.Context, b *bench, s *side) (round, error) {
+		longer := *b
+		longer.each *= 2 // each round starts Node.js, which is slow at first
+		return blockedWorkers(ctx, &longer, s)
+	}
+	largeValues := commands{text: setKey, numbers: 20, size: 100_000, connections: 12, pipeline: 1}
+	goReads := calls{kind: workload.Read, callers: 1000, valueBytes: valueBytes}
+	return []row{
+		{name: "guide-node", tests: []test{
+			lone(oneNode+"GET", getKey, atLeader),
+			many(oneNode+"GET", getKey, atLeader),
+			pipelined(oneNode+"pipelined GET", getKey),
+			pipelined(oneNode+"pipelined SET in memory", setKey),
+			script(oneNode+"Lua that runs commands", jobScript, "{job}"),
+			script(oneNode+"Lua that only computes", tablesScript, "{lua}"),
+		}},
+		{name: "guide-synced", setup: setup{fsync: "always"}, tests: []test{
+			lone(oneNode+"SET synced to disk", setKey, atLeader),
+			many(oneNode+"SET synced to disk", setKey, atLeader),
+		}},
+		{name: "guide-cluster", setup: setup{fsync: "always", replicas: 2, partitions: 1}, tests: []test{
+			lone(threeNodes+"GET at the leader", getKey, atLeader),
+			lone(threeNodes+"GET at a follower", getKey, atFollower),
+			lone(threeNodes+"SET", setKey, atLeader),
+			many(threeNodes+"GET at the leader", getKey, atLeader),
+			many(threeNodes+"GET at a follower", getKey, atFollower),
+			pipelined(threeNodes+"pipelined GET", getKey),
+			{work: threeNodes + "GET from 1,000 goroutines, our Go client; rueidis for the others", load: goReads.load},
+			{work: threeNodes + "BullMQ jobs, 4 producers, 8 workers", load: bullMQ},
+			many(threeNodes+"SET", setKey, atLeader),
+			pipelined(threeNodes+"pipelined SET", setKey),
+			{work: threeNodes + "SET of 100 kB, 12 clients", load: largeValues.load},
+		}},
+		capacityRow("guide-fill-node-100", oneNode, 0, 100),
+		capacityRow("guide-fill-node-4000", oneNode, 0, 4000),
+		capacityRow("guide-fill-cluster-4000", threeNodes, 2, 4000),
+	}
+}
+
+const containerBytes = 1 << 30
+
+// capacityRow fills new servers, each in its own container.
+func capacityRow(name, servers string, replicas, size int) row {
+	fill := func(ctx context.Context, _ *bench, s *side) (round, error) {
+		return func() ([]sample, error) {
+			bytes, err := s.fillUntilRefused(ctx, replicas, size)
+			return []sample{{capacity, float64(bytes) / (1 << 20)}}, err
+		}, nil
+	}
+	work := fmt.Sprintf("%svalues of %s bytes, 1 GiB for each server", servers, format(float64(size)))
+	return row{
+		name: name, once: true, tests: []test{{work: work, load: fill}},
+		setup: setup{snapshots: true, replicas: replicas, inContainers: true},
+	}
+}
+
+// fillUntilRefused writes until the first OOM reply, and returns the bytes of all keys and values.
+func (s *side) fillUntilRefused(ctx context.Context, replicas, size int) (int64, error) {
+	const keyBytes, keysPerCommand, batchBytes = 16, 50, 1 << 20
+	c, err := s.emptied(ctx)
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	value := strings.Repeat("v", size)
+	pipeline := batchBytes / (keysPerCommand * (keyBytes + size))
+	full := false
+	for first := 0; !full; first += pipeline * keysPerCommand {
+		err := clustertest.Poll(ctx, func() error {
+			for command := range pipeline {
+				args := append(make([]string, 0, 1+2*keysPerCommand), "MSET")
+				for i := range keysPerCommand {
+					args = append(args, fmt.Sprintf("key:%012d", first+command*keysPerCommand+i), value)
+				}
+				c.Send(args...)
+			}
+			_, err := c.Answers(pipeline)
+			refusal, refused := errors.AsType[resp.ServerError](err)
+			full = refusal.Class() == "OOM"
+			switch {
+			case err == nil, full:
+				return nil
+			case refused:
+				return err // for example a timeout behind a slow disk: repeat the batch
+			}
+			return clustertest.Stop(err)
+		})
+		if err == nil && s.cluster == nil { // Redis must not spend its memory on replicas that lag
+			_, err = c.Do("WAIT", fmt.Sprint(replicas), "0")
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	keys, err := c.Do("DBSIZE")
+	return keys.N * int64(keyBytes+size), err
+}

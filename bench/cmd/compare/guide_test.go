@@ -1,0 +1,71 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+const checkout = "../../.."
+
+// copyOfDocs returns a folder with the pages that the program writes.
+func copyOfDocs(t *testing.T) string {
+	root := t.TempDir()
+	script := `cd "$0"; cp -r docs README.md "$1"; mkdir "$1/bench"; cp bench/*.* "$1/bench"`
+	if _, err := output(t.Context(), "sh", "-ec", script, checkout, root); err != nil {
+		t.Fatal(err)
+	}
+	return root
+}
+
+func TestGuide_PagesShowTheSavedResults(t *testing.T) {
+	root := copyOfDocs(t)
+	if err := drawGuide(root); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"/docs", "/README.md"} {
+		if _, err := output(t.Context(), "diff", "-r", checkout+path, root+path); err != nil {
+			t.Errorf("run go -C bench run ./cmd/compare --redraw: %v", err)
+		}
+	}
+}
+
+func TestGuide_NeverMixesBuilds(t *testing.T) {
+	root := copyOfDocs(t)
+	rows := guideRows()
+	build := origin{SHA256: "another build"}
+	if _, err := openGuide(root, build, rows[:1]); err == nil {
+		t.Error("another build may replace a single row")
+	}
+	if _, err := openGuide(root, build, oneNodeRows()); err != nil {
+		t.Errorf("another build may not measure rows outside the guide: %v", err)
+	}
+	g, err := openGuide(root, build, rows)
+	if err == nil {
+		err = g.save(root, rows[0].name, []result{{metric: rate}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := drawGuide(root); err == nil || !strings.Contains(err.Error(), rows[1].name) {
+		t.Errorf("drawing an interrupted run returned %v, want an error that names the next row", err)
+	}
+	if g, err := openGuide(root, build, rows[1:2]); err != nil || len(g.Rows) != 1 {
+		t.Errorf("the same build continues with %d rows and the error %v, want its one row", len(g.Rows), err)
+	}
+}
+
+func TestChart_ShowsALongerLatencyAsWorse(t *testing.T) {
+	work := threeNodes + "GET" + oneClient
+	svg := chart{metric: medianLatency}.draw([]figure{
+		{work, medianLatency, map[string]series{"VegaDB": {1, 2, 9}, "Redis": {1}, "Valkey": {4}}},
+		{work, tailLatency, map[string]series{"VegaDB": {8}, "Redis": {2}, "Valkey": {5}}},
+	}, "")
+	for _, want := range []string{
+		">2.00 / 8.00 ms<", `worse">2.00 × Redis`, `better">0.50 × Valkey`,
+		`width="270" height="14" rx="2" class="VegaDB pale"`, `width="135" height="14" rx="2" class="Valkey"`,
+	} {
+		if !strings.Contains(svg, want) {
+			t.Errorf("the chart lacks %s:\n%s", want, svg)
+		}
+	}
+}
