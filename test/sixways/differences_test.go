@@ -65,6 +65,12 @@ var inCluster = rule{"in a cluster, a write may invalidate a key that it names a
 	return true
 }}
 
+// ofIdleTime is the only reply that the stopped clock does not decide: see decision 0140.
+var ofIdleTime = rule{"idle time follows the real clock, and a cluster needs a setting for it", func(d difference) bool {
+	asks := strings.HasPrefix(strings.Join(d.args, " "), "OBJECT IDLETIME ")
+	return asks && d.aspect == reply && idleReply.MatchString(d.plain[reply]) && idleReply.MatchString(d.got[reply])
+}}
+
 func keysIn(list string) []string {
 	if list == "" {
 		return nil
@@ -76,7 +82,7 @@ func rules() []rule {
 	if *redisServer != "" {
 		return inRedis
 	}
-	return append(slices.Clone(inRedis), inNative, inCluster)
+	return append(slices.Clone(inRedis), inNative, inCluster, ofIdleTime)
 }
 
 // explain returns the name of the first rule that accepts a difference, or "".
@@ -92,6 +98,7 @@ func explain(d difference) string {
 var (
 	refusedByServer = regexp.MustCompile(`^-ERR (unknown (sub)?command|wrong number of arguments)`)
 	refusedInLua    = regexp.MustCompile(`^-ERR (Unknown Redis command|Wrong number of args) call`)
+	idleReply       = regexp.MustCompile(`^:\d|^-ERR .* idle-time on`)
 	longInteger     = regexp.MustCompile(`(?m)^:-?\d{16,}`)
 )
 
