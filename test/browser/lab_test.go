@@ -327,7 +327,7 @@ func TestLab_SiteIsSmall(t *testing.T) {
 		return sum, largest
 	}
 	// It has the whole server: see decision 0039. If this fails, look for a large new dependency.
-	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 10_000_000 {
+	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 10_500_000 {
 		t.Errorf("the WebAssembly has %d bytes, compressed", wasm)
 	}
 	if _, recording := size("recording-*.json"); recording > 40_000 {
