@@ -27,7 +27,7 @@ func TestLane_RunsAScriptOnceBesideBlockedWorkers(t *testing.T) {
 		{rank, "BZPOPMIN {a}q 0", ""},
 		{add, "XREADGROUP GROUP g c BLOCK 0 STREAMS {a}q >", "XACK {a}q g 1"},
 	} {
-		t.Run(c.pop, func(t *testing.T) {
+		bubble.Run(t, c.pop, func(t *testing.T) {
 			l := newPipedLane(t)
 			l.eval(c.fill + " return 0")
 			l.finish(0)
@@ -48,17 +48,19 @@ func TestLane_RunsAScriptOnceBesideBlockedWorkers(t *testing.T) {
 }
 
 func TestBLPop_DoesNotOvertakeAPopInTheLane(t *testing.T) {
-	l := newPipedLane(t)
-	l.eval("return r('RPUSH', '{a}q', 1, 2)")
-	l.finish(2)
-	l.Send("BLPOP", "{a}q", 0)
-	l.appended(1)
-	l.other(2, "PERSIST", "{a}q") // later pops are direct writes
-	late := l.Harness.ConnectNative()
-	if got := late.One(late.TryRequest(late.Numbered(1, "BLPOP", "{a}q", "0"))); got.Status != wire.Busy {
-		t.Errorf("the second BLPOP has the status %v, want BUSY", got.Status)
-	}
-	l.finish([]any{"{a}q", "1"})
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		l.eval("return r('RPUSH', '{a}q', 1, 2)")
+		l.finish(2)
+		l.Send("BLPOP", "{a}q", 0)
+		l.appended(1)
+		l.other(2, "PERSIST", "{a}q") // later pops are direct writes
+		late := l.Harness.ConnectNative()
+		if got := late.One(late.TryRequest(late.Numbered(1, "BLPOP", "{a}q", "0"))); got.Status != wire.Busy {
+			t.Errorf("the second BLPOP has the status %v, want BUSY", got.Status)
+		}
+		l.finish([]any{"{a}q", "1"})
+	})
 }
 
 func TestBLPop_BesideScriptsInACluster(t *testing.T) {

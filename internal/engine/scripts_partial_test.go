@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
@@ -80,16 +81,18 @@ func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
 }
 
 func TestLane_BatchesInFlightShareAPartialCopy(t *testing.T) {
-	l := newPipedLane(t)
-	l.eval("return r('SETRANGE', '{a}s', 0, string.rep('7', 50000))")
-	l.finish(50000)
-	l.eval("return r('SETRANGE', '{a}s', 1000, '12')")
-	l.appended(1)
-	l.eval("r('APPEND', '{a}s', '3') return tonumber(r('GETRANGE', '{a}s', 999, 1002))")
-	l.appended(2)
-	l.peer.Commit(1)
-	l.eval("r('INCR', '{a}n') return tonumber(r('GETRANGE', '{a}s', -3, -1))")
-	l.appended(2)
-	l.finish(50000, 7127, 773)
-	l.wantEntries(4)
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		l.eval("return r('SETRANGE', '{a}s', 0, string.rep('7', 50000))")
+		l.finish(50000)
+		l.eval("return r('SETRANGE', '{a}s', 1000, '12')")
+		l.appended(1)
+		l.eval("r('APPEND', '{a}s', '3') return tonumber(r('GETRANGE', '{a}s', 999, 1002))")
+		l.appended(2)
+		l.peer.Commit(1)
+		l.eval("r('INCR', '{a}n') return tonumber(r('GETRANGE', '{a}s', -3, -1))")
+		l.appended(2)
+		l.finish(50000, 7127, 773)
+		l.wantEntries(4)
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -29,6 +30,8 @@ func (c *lineCounter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// newPipedLane needs a bubble. On the real clock, a short pause of the process makes a job slow. Such a job waits
+// for the commits in flight, which the test holds back.
 func newPipedLane(t *testing.T) *pipedLane {
 	logged := new(lineCounter)
 	h, p := harness.NewWithPeer(t,
@@ -110,51 +113,57 @@ func (l *pipedLane) wantEntries(want int) {
 }
 
 func TestLane_ProposesTheNextBatchBeforeTheLastOneIsCommitted(t *testing.T) {
-	l := newPipedLane(t)
-	l.eval("r('RPUSH', '{a}list', 5, 6) r('SET', '{a}gone', 1) return r('INCR', '{a}n')")
-	l.appended(1)
-	l.eval("r('DEL', '{a}gone') r('INCR', '{a}n') return tonumber(r('LPOP', '{a}list'))")
-	l.appended(2)
-	l.eval("return r('INCR', '{a}n') + 10 * r('EXISTS', '{a}gone') + 100 * r('LLEN', '{a}list')")
-	l.appended(3)
-	if got := l.Ready(); got != "" {
-		t.Errorf("%q is answered before its commit", got)
-	}
-	l.finish(1, 5, 103)
-	l.wantEntries(3)
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		l.eval("r('RPUSH', '{a}list', 5, 6) r('SET', '{a}gone', 1) return r('INCR', '{a}n')")
+		l.appended(1)
+		l.eval("r('DEL', '{a}gone') r('INCR', '{a}n') return tonumber(r('LPOP', '{a}list'))")
+		l.appended(2)
+		l.eval("return r('INCR', '{a}n') + 10 * r('EXISTS', '{a}gone') + 100 * r('LLEN', '{a}list')")
+		l.appended(3)
+		if got := l.Ready(); got != "" {
+			t.Errorf("%q is answered before its commit", got)
+		}
+		l.finish(1, 5, 103)
+		l.wantEntries(3)
+	})
 }
 
 func TestLane_LimitsTheBatchesInFlight(t *testing.T) {
-	l := newPipedLane(t)
-	for i := range 8 {
-		l.eval("return r('INCR', '{a}n')")
-		l.appended(i + 1)
-	}
-	for range 3 {
-		l.eval("return r('INCR', '{a}n')")
-		l.idle()
-	}
-	l.wantEntries(8)
-	l.finish(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		for i := range 8 {
+			l.eval("return r('INCR', '{a}n')")
+			l.appended(i + 1)
+		}
+		for range 3 {
+			l.eval("return r('INCR', '{a}n')")
+			l.idle()
+		}
+		l.wantEntries(8)
+		l.finish(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
+	})
 }
 
 func TestLane_LimitsTheBytesInFlight(t *testing.T) {
-	l := newPipedLane(t)
-	const large = "return r('SETRANGE', '{a}' .. r('INCR', '{a}n'), 1500000, 'x')"
-	for i := range 2 {
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		const large = "return r('SETRANGE', '{a}' .. r('INCR', '{a}n'), 1500000, 'x')"
+		for i := range 2 {
+			l.eval(large)
+			l.appended(i + 1)
+		}
 		l.eval(large)
-		l.appended(i + 1)
-	}
-	l.eval(large)
-	l.idle()
-	l.wantEntries(2)
-	l.finish(1500001, 1500001, 1500001)
+		l.idle()
+		l.wantEntries(2)
+		l.finish(1500001, 1500001, 1500001)
+	})
 }
 
 func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
 	// The second script finds the lock absent, whether the first one or the other client has deleted it.
 	const claim = "return r('SETNX', '{a}lock', 2)"
-	t.Run("that has written another key", func(t *testing.T) {
+	bubble.Run(t, "that has written another key", func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
 		l.finish(1)
@@ -165,7 +174,7 @@ func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
 		l.appended(3)
 		l.finish(0, 1)
 	})
-	t.Run("that has only deleted", func(t *testing.T) {
+	bubble.Run(t, "that has only deleted", func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
 		l.finish(1)
@@ -179,48 +188,54 @@ func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
 }
 
 func TestLane_ChecksTheIndexThatRaftHasGiven(t *testing.T) {
-	l := newPipedLane(t)
-	l.other(1, "SET", "{a}n", "100")
-	l.eval("return r('INCR', '{a}n')")
-	l.appended(2)
-	l.eval("return r('INCR', '{a}n')")
-	l.appended(3)
-	l.finish(101, 102)
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		l.other(1, "SET", "{a}n", "100")
+		l.eval("return r('INCR', '{a}n')")
+		l.appended(2)
+		l.eval("return r('INCR', '{a}n')")
+		l.appended(3)
+		l.finish(101, 102)
+	})
 }
 
 func TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog(t *testing.T) {
-	l := newPipedLane(t)
-	l.other(1, "SET", "{a}n", "100")
-	l.eval("return r('INCR', '{a}n')")
-	l.appended(2)
-	l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
-	l.finish(101, 101)
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		l.other(1, "SET", "{a}n", "100")
+		l.eval("return r('INCR', '{a}n')")
+		l.appended(2)
+		l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
+		l.finish(101, 101)
 
-	l.eval("return r('INCR', '{a}n')")
-	l.appended(1)
-	l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
-	if got := l.Ready(); got != "" {
-		t.Errorf("%q is answered before its commit", got)
-	}
-	l.finish(102, 102)
-	l.wantEntries(4) // SET, the first INCR twice, the second one
+		l.eval("return r('INCR', '{a}n')")
+		l.appended(1)
+		l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
+		if got := l.Ready(); got != "" {
+			t.Errorf("%q is answered before its commit", got)
+		}
+		l.finish(102, 102)
+		l.wantEntries(4) // SET, the first INCR twice, the second one
+	})
 }
 
 func TestLane_BatchThatOnlyStoresRepliesHoldsNobodyUp(t *testing.T) {
-	l := newPipedLane(t)
-	l.other(1, "SET", "{a}n", "100")
-	l.eval("return r('INCR', '{a}n')")
-	l.appended(2)
+	bubble.Test(t, func(t *testing.T) {
+		l := newPipedLane(t)
+		l.other(1, "SET", "{a}n", "100")
+		l.eval("return r('INCR', '{a}n')")
+		l.appended(2)
 
-	poll := harness.Command(0, 2, "EVAL", "return redis.call('GET', KEYS[1])", "1", "{a}queue")
-	poll.Flags = wire.FlagSession
-	poll.Sequence = 1
-	binary.BigEndian.PutUint64(poll.Session[:], uint64(l.Harness.Server.NowMs()))
-	l.Harness.ConnectNative().TryRequest(poll)
-	l.appended(3)
+		poll := harness.Command(0, 2, "EVAL", "return redis.call('GET', KEYS[1])", "1", "{a}queue")
+		poll.Flags = wire.FlagSession
+		poll.Sequence = 1
+		binary.BigEndian.PutUint64(poll.Session[:], uint64(l.Harness.Server.NowMs()))
+		l.Harness.ConnectNative().TryRequest(poll)
+		l.appended(3)
 
-	// This one must still fail with the first script.
-	l.eval("return r('INCR', '{a}other') + r('INCR', '{a}n')")
-	l.appended(4)
-	l.finish(101, 103)
+		// This one must still fail with the first script.
+		l.eval("return r('INCR', '{a}other') + r('INCR', '{a}n')")
+		l.appended(4)
+		l.finish(101, 103)
+	})
 }
