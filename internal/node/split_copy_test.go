@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -113,20 +114,56 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 	})
 }
 
+// The child's leader can reach a lagging node before the parent's entry does. The child then needs a snapshot, and the
+// parent keeps the moved keys until that has arrived.
+func TestSplit_FullNodeTakesTheSnapshotOfAChildThatStartedEmpty(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		want := c.fillUpperHalf()
+		late := c.nodes[0]
+		if late == c.leader(0) {
+			late = c.nodes[1]
+		}
+		late.set.Limiter.Usage.SetLimit(late.set.Limiter.Usage.Data())
+		into := late.set.Slots().Load().Len()
+		late.loop.DoAndWait(func() {
+			parent, _ := late.loop.Host().Status(partition.GroupID(0))
+			child := late.set.Partitions()[into]
+			child.Open()
+			empty := raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: parent.Replica}}
+			if err := child.StartRaft(empty, late.splitter.Begin); err != nil {
+				t.Error(err)
+			}
+		})
+		c.split(0, into)
+		c.divided(0, into)
+		c.holdEverywhere(want)
+	})
+}
+
+// fillUpperHalf writes over a MiB to the keys that a split of partition 0 moves, and returns them with their values.
+func (c *testCluster) fillUpperHalf() map[string]string {
+	c.t.Helper()
+	written := map[string]string{}
+	middle := c.nodes[0].set.Slots().Load().Middle(0)
+	for i := 0; len(written) < 200; i++ {
+		if key := fmt.Sprint("key-", i); c.partitionOf(key) == 0 && ring.Slot([]byte(key)) >= middle {
+			written[key] = strings.Repeat("x", 6<<10)
+			c.put(key, written[key])
+		}
+	}
+	c.holdEverywhere(written)
+	return written
+}
+
 func TestSplit_WaitsForMemory(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		want := map[string]string{}
-		middle := c.nodes[0].set.Slots().Load().Middle(0)
-		for i := 0; len(want) < 200; i++ {
-			if key := fmt.Sprint("key-", i); c.partitionOf(key) == 0 && ring.Slot([]byte(key)) >= middle {
-				want[key] = strings.Repeat("x", 6<<10)
-				c.put(key, want[key])
-			}
-		}
-		c.holdEverywhere(want)
+		want := c.fillUpperHalf()
 		for _, n := range c.nodes {
 			n.set.Limiter.Usage.SetLimit(n.set.Partitions()[0].Table.Stats().Data * 5 / 4)
 		}

@@ -32,7 +32,8 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		vote = c.vote
 	}
 	late := false
-	switch creates := s.mayCreate(f.Into, id); {
+	creates := s.mayCreate(f.Into, id)
+	switch {
 	// A snapshot of the parent that is about to be installed would replace the log that the child needs.
 	case creates && f.Filled && parent.ReceivedUpTo() < f.First.Index:
 		s.startAtOnce(a, vote)
@@ -49,6 +50,9 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		defer f.SetDuplicateBytes(0)
 		started := !late || s.startLate(a)
 		f.View.Close()
+		if !creates {
+			s.discountMoved(a)
+		}
 		if started && s.awaitMajority(a) && s.dropMoved(a) == nil {
 			parent.Splits.EndSplit()
 			s.Logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", f.Into)
@@ -56,6 +60,14 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 			s.saveParent(parent)
 		}
 	})
+}
+
+// discountMoved stops counting the moved keys against the memory limit, for a child that exists already. It may be
+// empty, because its leader has reached this node first. The parent keeps the keys until the child has its snapshot, so
+// a full node would otherwise refuse that snapshot forever.
+func (s *Splitter) discountMoved(a *applied) {
+	moves := fork.MovingKeys(a.At, a.Group)
+	a.SetDuplicateBytes(movingBytes(s.Context, a.parent.Table, moves, true))
 }
 
 // startAtOnce starts the replica of a child whose table is filled, before it has a snapshot. vote is a

@@ -113,14 +113,18 @@ func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 // measure returns the bytes that the copies will take. Large collections take none, because both
 // tables share them. But a replica that lags or restarts copies them too, so the worst case includes them.
 func (c *earlyCopy) measure(ctx context.Context, worstCase bool) int64 {
-	p := c.parent
 	var moves func(key []byte) bool
-	p.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
+	c.parent.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
+	return movingBytes(ctx, c.parent.Table, moves, worstCase)
+}
+
+// movingBytes returns the memory of the keys of a table that move, with or without their large collections.
+func movingBytes(ctx context.Context, table *store.Table, moves func(key []byte) bool, withCollections bool) int64 {
 	var copied, all int64
 	add := func(e *store.Entry) {
 		bytes := int64(len(e.Key)+entryOverhead) + e.Bytes()
 		all += bytes
-		if !worstCase {
+		if !withCollections {
 			bytes = int64(len(e.Key) + entryOverhead + len(e.Value))
 		}
 		if moves(e.Key) {
@@ -128,9 +132,9 @@ func (c *earlyCopy) measure(ctx context.Context, worstCase bool) int64 {
 		}
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
-	for cursor := p.Table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
-		cursor = p.Table.Scan(cursor, fork.ScanBatch, add)
+	for cursor := table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
+		cursor = table.Scan(cursor, fork.ScanBatch, add)
 	}
 	share := float64(copied) / float64(max(all, 1))
-	return int64(share * float64(p.Table.Stats().Data)) // with the rounding of the allocator
+	return int64(share * float64(table.Stats().Data)) // with the rounding of the allocator
 }
