@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/engine"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server"
@@ -176,9 +177,10 @@ func (h *Harness) assemble(o Options, clock func() time.Time) {
 		p.Node = n
 		options.Local = local.New(p, p, p)
 		options.NewEngine = func(env request.Environment) request.Engine {
-			h.Engine = engine.New(p, env)
-			h.Engine.Submitter = p
-			h.Engine.Leadership = p
+			h.Engine = engine.New(p, env, func(data *dataset.Dataset) {
+				data.Submitter = p
+				data.Leadership = p
+			})
 			return h.Engine
 		}
 	}
