@@ -202,7 +202,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	h.Server.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-MOVED ...")
 	p.SetLeader("", h.Engine.Partition([]byte("a")).Number)
-	delete(p.LeaderErrors, h.Engine.Partition([]byte("a")).Number)
+	p.Change(func() { delete(p.LeaderErrors, h.Engine.Partition([]byte("a")).Number) })
 	wait()
 	p.RemoveLeader(h.Engine.Partition([]byte("a")).Number)
 	h.Server.CheckLeaders()

@@ -137,17 +137,17 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 	h.Preload("k", 3)
 	part := h.Engine.Partition([]byte("k")).Number
 	for what, happens := range map[string]func(){
-		"replaced": func() { p.EndReadError = partition.ErrNotHere },
-		"gone":     func() { p.NoReplica[part] = true },
+		"replaced": func() { p.Change(func() { p.EndReadError = partition.ErrNotHere }) },
+		"gone":     func() { p.Change(func() { p.NoReplica[part] = true }) },
 		"elsewhere": func() {
-			p.NoReplica[part] = true
-			p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
+			p.Change(func() { p.NoReplica[part] = true })
+			p.Change(func() { p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"} })
 			p.SetLeader("10.0.0.2:7000", part)
 		},
 	} {
-		p.EndReadError = nil
-		clear(p.NoReplica)
-		clear(p.LeaderErrors)
+		p.Change(func() { p.EndReadError = nil })
+		p.Change(func() { clear(p.NoReplica) })
+		p.Change(func() { clear(p.LeaderErrors) })
 		c.Send("STRLEN k")
 		n.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte("k")))
 		p.Grant(0, nil)
@@ -179,7 +179,7 @@ func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
 	lease := wire.Request{Op: wire.OpGet, Body: []byte("k"), Flags: wire.FlagConsistency, Consistency: wire.Lease}
 	resptest.Check(t, c.Try("GET k"), "secret")
 	harness.WantReply(t, "with the lease", n.RoundTrip(lease), wire.OK, "secret")
-	p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
+	p.Change(func() { p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"} })
 	got, want := c.Try("GET k",
 		"MGET k"), strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 2)
 	if got != want {
@@ -233,7 +233,7 @@ func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
 		}
 	}
 	p.SetLeader("10.0.0.2:7000", 0, 3, 7)
-	p.NoReplica[3] = true
+	p.Change(func() { p.NoReplica[3] = true })
 	c := h.Connect()
 	scan := func() (keys int) {
 		for cursor := "0"; ; {

@@ -160,7 +160,7 @@ func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
 		"refused": func(p *harness.Peer) { p.Grant(0, elsewhere) },
 		"replaced": func(p *harness.Peer) {
 			p.Grant(0, nil)
-			p.EndReadError = elsewhere
+			p.Change(func() { p.EndReadError = elsewhere })
 		},
 	} {
 		h, p := harness.NewWithPeer(t, harness.Options{})

@@ -170,7 +170,7 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.SetLeader("10.0.0.2:7000", 1)
-	p.NoReplica[2] = true
+	p.Change(func() { p.NoReplica[2] = true })
 	here := h.KeyIn(0)
 	there := h.KeyIn(1)
 	gone := h.KeyIn(2)

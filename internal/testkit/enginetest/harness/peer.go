@@ -25,7 +25,8 @@ type Peer struct {
 	Transferring atomic.Bool  // the node has given up its leaderships, and still takes writes
 	Samples      atomic.Int64 // requests that were reported for automatic splits
 
-	// The test may use these fields while no request is running.
+	// The test may use these fields while no request is running. The search service reads LeaderErrors, NoReplica
+	// and EndReadError at any time, so set those inside Change.
 	NodeID       string        // "": that of the inner node
 	LeaderErrors map[int]error // the result of Leader by partition; missing: this node leads
 	NoReplica    map[int]bool  // by partition
@@ -83,6 +84,13 @@ func (p *Peer) Proposed() int {
 type pendingWrite struct {
 	parts []partition.Part
 	now   int64
+}
+
+// Change runs a function that sets fields of the Peer, with its lock held.
+func (p *Peer) Change(set func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	set()
 }
 
 // SetLeader makes another node the leader of partitions. Its address may be empty.
