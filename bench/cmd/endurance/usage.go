@@ -17,7 +17,12 @@ import (
 )
 
 const (
-	diskBytes     = "disk_bytes" // the others are metrics of the server
+	// These describe the files in the data directory.
+	snapshotBytes  = "snapshot_bytes"
+	snapshotAge    = "oldest_snapshot_seconds"
+	otherFileBytes = "other_file_bytes"
+
+	// These are metrics of the server.
 	residentBytes = "process_resident_memory_bytes"
 	usedBytes     = "vegadb_memory_used_bytes"
 	limitBytes    = "vegadb_memory_limit_bytes"
@@ -27,6 +32,9 @@ const (
 // resources must level off. The first third of a run fills caches and the history. A node's median
 // in the last third may exceed that in the second only by an allowance. Peaks would not do,
 // because they depend on the faults and on the other work of the machine.
+//
+// Snapshots come and go in rounds of about 275 MiB, and faults shift these rounds, so their median
+// size may differ by one round. A single snapshot that is never deleted still shows in their age.
 var resources = []struct {
 	name         string
 	share, least float64 // the allowance is the larger one
@@ -35,7 +43,9 @@ var resources = []struct {
 	{residentBytes, 0.05, 16 << 20, false},
 	{"go_memstats_heap_inuse_bytes", 0.10, 16 << 20, false},
 	{usedBytes, 0.02, 4 << 20, true},
-	{diskBytes, 0.10, 32 << 20, true},
+	{snapshotBytes, 0, 300 << 20, true},
+	{snapshotAge, 0.50, 60, true},
+	{otherFileBytes, 0.10, 64 << 20, true},
 	{"process_open_fds", 0.10, 8, false},
 	{goroutines, 0.10, 8, false},
 }
@@ -52,7 +62,7 @@ func takeSample(ctx context.Context, n *clustertest.Node) (sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := sample{diskBytes: sizeOfFiles(n.DataDir)}
+	s := sampleFiles(n.DataDir)
 	for line := range strings.Lines(string(page)) {
 		var name string
 		var value float64
@@ -63,15 +73,23 @@ func takeSample(ctx context.Context, n *clustertest.Node) (sample, error) {
 	return s, nil
 }
 
-// sizeOfFiles ignores errors, because files come and go meanwhile.
-func sizeOfFiles(dir string) (sum float64) {
-	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
-		if err == nil {
-			sum += float64(info.Size())
+// sampleFiles ignores errors, because files come and go meanwhile.
+func sampleFiles(dir string) sample {
+	const partitionBytes = 1 << 20 // the meta group's snapshots are smaller, and may rightly be old
+	s := sample{}
+	_ = filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err != nil {
+			return nil
+		}
+		if filepath.Ext(path) == ".snap" && info.Size() >= partitionBytes {
+			s[snapshotBytes] += float64(info.Size())
+			s[snapshotAge] = max(s[snapshotAge], time.Since(info.ModTime()).Seconds())
+		} else {
+			s[otherFileBytes] += float64(info.Size())
 		}
 		return nil
 	})
-	return sum
+	return s
 }
 
 // series names the values of a resource on one node in one third of the run (0 to 2).
@@ -119,7 +137,7 @@ func (r *run) watchUsage(ctx context.Context) error {
 
 func (s sample) String() string {
 	return fmt.Sprintf("%.0f %% full, %.0f MiB resident, %.0f MiB on disk, %.0f goroutines",
-		100*s.fullness(), s[residentBytes]/(1<<20), s[diskBytes]/(1<<20), s[goroutines])
+		100*s.fullness(), s[residentBytes]/(1<<20), (s[snapshotBytes]+s[otherFileBytes])/(1<<20), s[goroutines])
 }
 
 // check prints a table of the resources, and returns an error for each that has grown or was not measured.

@@ -17,7 +17,10 @@ func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
 		{goroutines, sparedNode, []float64{1101}, "go_goroutines of node 3: grown beyond the limit"},
 		{goroutines, sparedNode, nil, "go_goroutines of node 3: no samples"},
 		{goroutines, 1, []float64{9000}, "<nil>"},
-		{diskBytes, 1, []float64{1 << 30}, "disk_bytes of node 1: grown beyond the limit"},
+		{otherFileBytes, 1, []float64{100 << 20}, "other_file_bytes of node 1: grown beyond the limit"},
+		{snapshotBytes, 1, []float64{275 << 20}, "<nil>"},
+		{snapshotBytes, 1, []float64{550 << 20}, "snapshot_bytes of node 1: grown beyond the limit"},
+		{snapshotAge, 2, []float64{1000 + 20*60}, "oldest_snapshot_seconds of node 2: grown beyond the limit"},
 	} {
 		used := usage{}
 		for _, r := range resources {
