@@ -154,6 +154,7 @@ func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T
 
 func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Settings: smallBuffers})
+	h.Engine.SetTimeouts(harness.Timeout, 0) // under the race detector, the first script takes seconds
 	// The other scripts declare the key of this one, so they form a batch while it runs.
 	first := h.Dial()
 	first.Send("EVAL", "for i = 1, 3000000 do end return redis.call('SET', KEYS[1], 1)", 1, "{a}0")
