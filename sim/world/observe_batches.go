@@ -42,6 +42,9 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 		if f.Kind == exchange.Prepare {
 			_, encoded = coordinator.CutPrepareHead(encoded)
 		}
+		if len(encoded) == 0 {
+			return // the announcement of a large batch
+		}
 		e.Request, _ = txn.Decode(encoded) // the receiver reports an invalid message
 	default:
 		return

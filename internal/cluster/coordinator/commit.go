@@ -20,6 +20,8 @@ type Batch struct {
 	// Timeout limits the wait for earlier batches, and then again the wait for the votes. Commit adds the time
 	// that large parts need on the network.
 	Timeout time.Duration
+	// Sending is called after the wait for earlier batches, before PREPARE is sent. It may set Now, and may be nil.
+	Sending func()
 	// Locked is called when the batch is committed, before FINISH is sent. It may be nil.
 	Locked func(id txn.ID)
 	// AwaitsFinish lets Commit wait for Part.Applied, until the timeout for the votes.
@@ -34,7 +36,11 @@ type PrepareHead struct {
 	Now   int64 // the coordinator's time, unix ms
 }
 
-// CutPrepareHead divides the body of a request exchange.Prepare. message is empty if the body is damaged.
+// Append appends the encoding that CutPrepareHead reads.
+func (h PrepareHead) Append(body []byte) []byte { return varint.Append(body, h.Owner, uint64(h.Now)) }
+
+// CutPrepareHead divides the body of a request exchange.Prepare. message is empty if the body is damaged, or has
+// only a head.
 func CutPrepareHead(body []byte) (head PrepareHead, message []byte) {
 	in := exchange.NewReader(body)
 	head = PrepareHead{Owner: in.Number(), Now: int64(in.Number())}
@@ -92,6 +98,9 @@ func (c *Coordinator) Commit(ctx context.Context, b *Batch) error {
 	id, err := e.begin(waiting, b.Parts)
 	if err != nil {
 		return err
+	}
+	if b.Sending != nil {
+		b.Sending()
 	}
 	voting, cancelVoting := context.WithTimeout(inEpoch, timeout)
 	defer cancelVoting()
@@ -160,7 +169,7 @@ func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []tx
 			ID: id, Participants: participants, AllKeys: b.AllKeys,
 			LastSlot: part.LastSlot, AfterIndex: part.AfterIndex, Body: part.Body,
 		}
-		body := varint.Append(make([]byte, 0, len(part.Body)+64), b.Owner, uint64(b.Now))
+		body := b.PrepareHead.Append(make([]byte, 0, len(part.Body)+64))
 		request := exchange.Request{Kind: exchange.Prepare, Partition: part.Partition, Body: message.Append(body)}
 		calls[i] = e.exchange.Start(request)
 	}

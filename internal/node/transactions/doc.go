@@ -24,6 +24,6 @@
 // # Goroutines and locks
 //
 // The package starts no goroutine. The node runs Manager.Coordinator and Manager.Meter. Requests from other nodes
-// arrive on the goroutines of the network, and are answered when Raft has applied them. The only lock is the
-// semaphore Manager.AllPartitions, which is taken before any partition is reserved or locked.
+// arrive on the goroutines of the network, and are answered when Raft has applied them. The semaphore
+// Manager.AllPartitions is taken before any partition is reserved or locked. prepareTracker.mu is taken last.
 package transactions

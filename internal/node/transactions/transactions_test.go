@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -56,6 +57,14 @@ type recordingService struct {
 	LeaderService
 	served      []int
 	coordinator ring.NodeID
+	prepares    int
+	refusal     error // of Prepare
+}
+
+// Prepare proposes nothing, so the vote stays pending.
+func (s *recordingService) Prepare(*partition.Partition, uint64, func(*partition.WriteLock) error) error {
+	s.prepares++
+	return s.refusal
 }
 
 func (s *recordingService) Serve(p *partition.Partition, _ exchange.Request, answer exchange.Answer) {
@@ -120,6 +129,53 @@ func TestManager_RefusesABatchFromAWrongClock(t *testing.T) {
 	for _, behindMs := range []int64{monoclock.Tolerance + slack, -monoclock.Tolerance - slack} {
 		if err := check(reserved, behindMs); err == nil || !strings.Contains(err.Error(), "clocks") {
 			t.Errorf("%d ms behind: %v", behindMs, err)
+		}
+	}
+}
+
+func TestManager_ComparesClocksWhenALargeBatchIsAnnounced(t *testing.T) {
+	m := newManager(t)
+	p := m.Partitions.Present()[1]
+	head := coordinator.PrepareHead{Now: m.Partitions.Now() - 2*monoclock.Tolerance}
+
+	m.prepares.announce(p.Number, head, head.Now)
+	if err := m.checkClock(p, head); err != nil {
+		t.Errorf("a slow transfer between equal clocks was refused: %v", err)
+	}
+	if m.checkClock(p, coordinator.PrepareHead{Now: head.Now + 1}) == nil {
+		t.Error("the announcement of one batch excused the delay of another")
+	}
+	m.prepares.announce(p.Number, head, head.Now+2*unreservedSkewMs)
+	if err := m.checkClock(p, head); !errors.Is(err, partition.ErrCheckFailed) {
+		t.Errorf("an announced batch from a slow clock got %v, want ErrCheckFailed", err)
+	}
+}
+
+func TestManager_ProposesARepeatedPrepareOnlyAfterARefusal(t *testing.T) {
+	m := newManager(t)
+	service := new(recordingService)
+	m.SetService(service)
+	head := coordinator.PrepareHead{Owner: coordinator.Urgent}
+	for _, step := range []struct {
+		name          string
+		partition     int
+		batch         uint64
+		refusal       error
+		wantProposals int
+	}{
+		{"a refused request", 0, 1, wire.NewError(wire.Busy, "busy"), 1},
+		{"its second copy", 0, 1, nil, 1},
+		{"its third copy", 0, 1, nil, 0},
+		{"another partition", 1, 1, nil, 1},
+		{"the next batch", 0, 2, nil, 1},
+	} {
+		*service = recordingService{refusal: step.refusal}
+		message := txn.Prepare{ID: txn.ID{Epoch: 1, Counter: step.batch}, Participants: []int{0, 1}}
+		body := message.Append(head.Append(nil))
+		request := exchange.Request{Kind: exchange.Prepare, Partition: step.partition, Body: body}
+		m.handle(request, func([]byte, *wire.Error) {})
+		if service.prepares != step.wantProposals {
+			t.Errorf("%s was proposed %d times, want %d", step.name, service.prepares, step.wantProposals)
 		}
 	}
 }
