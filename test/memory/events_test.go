@@ -150,13 +150,14 @@ func (r *row) manyClients(t *testing.T) {
 	read := resptest.Command(w.expand(w.read, w.acknowledged[last], 0))
 	w.acknowledged = w.acknowledged[:last] // so that the key is not deleted
 	unread := strings.Repeat(read, min(8*mib/len(r.dial(t).Do(resptest.Strings(read))), 4000))
+	defer r.awaitDeparture(t, "unread")
 	defer r.load(t)()
 	var readers []*resptest.Client
 	for i := range 1000 {
 		c := r.dial(t)
 		defer c.Close()
 		if i%10 == 0 {
-			go c.SendRaw(unread)
+			go c.SendRaw(resptest.Inline("CLIENT SETNAME unread") + unread)
 		} else {
 			readers = append(readers, c)
 		}
@@ -172,6 +173,20 @@ func (r *row) manyClients(t *testing.T) {
 		}
 		timeutil.Sleep(t.Context(), 300*time.Millisecond) // the allowance for unread replies grows with time
 	}
+}
+
+// awaitDeparture waits until the server has no client with a name. The server executes the remaining commands of a
+// closed connection, so its memory stays in use for a while, and the server may still close the largest client.
+func (r *row) awaitDeparture(t *testing.T, name string) {
+	must(t, clustertest.Poll(within(t), func() error {
+		c := r.dial(t)
+		defer c.Close()
+		list := c.Do("CLIENT LIST")
+		if !strings.HasPrefix(list, "$") || strings.Contains(list, "name="+name) {
+			return fmt.Errorf("CLIENT LIST returned %.200q, want no client named %s", list, name)
+		}
+		return nil
+	}))
 }
 
 // newIndex indexes the hashes or documents. For other types, the index only scans the keys.
