@@ -15,7 +15,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/salvage"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
-	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -110,7 +109,7 @@ func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 	if from == p {
 		return p.Splits.DropMoved(p.Table, p.Group().Moved(), noPause)
 	}
-	f := fork.Fork{Split: command.Split{At: first}, First: p.Group().State(), Group: p.Group(), View: from.Table.NewView()}
+	f := from.Splits.NewFork(command.Split{At: first}, p.Group(), from.Table, r.set.Memory)
 	defer f.View.Close()
 	return f.Fill(p.Table, noPause)
 }

@@ -135,6 +135,7 @@ func (n *Node) makeParts(boot uint64) {
 		Version: n.meta.Version, Sideloads: n.sideloaded, Fatal: n.fatal,
 		// These parts are created later, because they need the partitions.
 		CheckSpace: func(ctx context.Context, v []*sideload.Value) error { return n.files.CheckSpace(ctx, v) },
+		NewSpill:   func(m snapshot.Meta) store.Spill { return n.files.NewSpill(m) },
 		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
 		AtMarker:   n.hasher.AtMarker,
 	})

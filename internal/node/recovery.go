@@ -23,9 +23,10 @@ type recovery struct {
 	libraries  [][]byte               // the sources of the imported function libraries
 
 	// The results of the steps. The index of both slices is the group.
-	loaded   []snapshot.Loaded
-	groups   []*datadir.GroupRecovery
-	replayed int64 // approximate bytes of the log's records that no snapshot contains
+	loaded         []snapshot.Loaded
+	groups         []*datadir.GroupRecovery
+	recentChildren map[uint32]bool // by group: see findRecentChildren
+	replayed       int64           // approximate bytes of the log's records that no snapshot contains
 }
 
 func (n *Node) newRecovery() *recovery { return &recovery{Node: n, partitions: n.set.Partitions()} }
@@ -50,6 +51,11 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	}
 	if err := snapshot.Clean(r.opts.FS, r.dir.SnapshotDir()); err != nil && !datadir.IsReadOnly(err) {
 		return err
+	}
+	if r.set.Memory.Budget().Limited() {
+		if err := r.findRecentChildren(groups[1:]); err != nil {
+			return err
+		}
 	}
 	r.loaded, err = snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
 		Workers: r.workers(), ConcurrentSinks: true,
@@ -95,7 +101,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	p := int(m.Group) - 1
 	if p < 0 { // the meta group has no entries, only a state
-		return func([]store.Entry) error { return nil }, nil
+		return discardEntries, nil
 	}
 	if p >= len(r.partitions) {
 		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions",
@@ -104,8 +110,13 @@ func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	r.partitions[p].Open()
 	t := r.partitions[p].ReplaceTable(int(m.Entries))
 	t.SetTime(m.Timestamp)
+	if r.recentChildren[m.Group] {
+		return discardEntries, nil
+	}
 	return t.LoadAll, nil
 }
+
+func discardEntries([]store.Entry) error { return nil }
 
 // prepareGroups starts the recovery of each group from its loaded snapshot.
 func (r *recovery) prepareGroups() {
@@ -141,6 +152,7 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 	const recordOverhead = 32 // the approximate size of a record without its payload
 	r.prepareGroups()
 	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, r.workers())
+	replayer.postponed = r.postponedLoads(ctx)
 	o.FS = r.opts.FS
 	o.Dir = r.dir.LogDir()
 	log, err := wal.Open(o, func(rec wal.Record) error {

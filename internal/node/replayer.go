@@ -29,6 +29,8 @@ type replayer struct {
 	partitions []*partition.Partition
 	sideloads  *sideload.Replay
 	joined     []wal.Record // copies of the first parts of a write to several partitions
+	// postponed has the functions that load the snapshots of some groups: see recovery.findRecentChildren.
+	postponed map[uint32]func() error
 }
 
 // replayRecord is a record with the parts of its write: see Partition.SetJoined.
@@ -127,6 +129,13 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	if rec.Type == raftgroup.RecordFork && rec.Group > 0 {
 		return r.addFork(rec)
 	}
+	if load := r.postponed[rec.Group]; load != nil && rec.Type != raftgroup.RecordState {
+		delete(r.postponed, rec.Group)
+		r.drainAll()
+		if err := load(); err != nil {
+			return err
+		}
+	}
 	r.passed += len(rec.Payload)
 	if r.passed > replaySkewBytes {
 		r.drainAll()
@@ -177,14 +186,10 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	if err != nil {
 		return g.Add(rec)
 	}
-	f := r.forkOf(origin, q)
 	if !g.NeedsParent(rec) {
-		if f != nil && q.State().Index > 0 { // the child has started and has a snapshot, so it needs no view
-			f.Restored = true
-			f.View.Close() // it would keep the old value of every key that the rest of the log changes
-		}
 		return g.Add(rec)
 	}
+	f := r.forkOf(origin, q)
 	if f == nil { // the parent is damaged, or a later record removes this replica
 		g.SetMissingParent(origin)
 		if g.Damage == nil {
@@ -193,12 +198,11 @@ func (r *replayer) addFork(rec *wal.Record) error {
 		return g.Add(rec)
 	}
 	q.Table.Clear() // it may have a part of a damaged snapshot
-	if err := f.Fill(q.Table, func() error { return nil }); err != nil {
+	if err := f.Fill(q.Table, noPause); err != nil {
 		return err
 	}
 	f.View.Close()
 	f.Restored = true
-	f.SetDuplicateBytes(q.Table.Stats().Data)
 	q.SetFork(f)
 	q.Recovered.Parent = r.partitions[origin.Parent-1]
 	return g.Add(rec)
@@ -217,7 +221,24 @@ func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork
 	return nil
 }
 
-// drainAll waits until all workers have applied everything.
+// dropUnusedForks frees the moved keys of the splits whose child has started from its own snapshot. Their views would
+// also keep the old value of every key that the rest of the log changes. All workers are idle.
+func (r *replayer) dropUnusedForks() {
+	for _, p := range r.partitions {
+		for _, f := range p.Recovered.Forks {
+			_, started := r.groups[partition.GroupID(f.Into)].Raft()
+			if f.Restored || !started || r.partitions[f.Into].State().Index == 0 {
+				continue
+			}
+			f.Restored = true
+			f.View.Close()
+			_ = p.Splits.DropMoved(p.Table, f.IsMoved, noPause) // only a pause can fail
+			p.Table.Compact()
+		}
+	}
+}
+
+// drainAll waits until all workers have applied everything, and frees what splits have left behind.
 func (r *replayer) drainAll() {
 	for _, w := range r.workers {
 		w.send()
@@ -226,6 +247,7 @@ func (r *replayer) drainAll() {
 		w.pending.Wait()
 	}
 	r.passed = 0
+	r.dropUnusedForks()
 }
 
 // send passes the current batch to the worker, and waits for a free one.
@@ -266,7 +288,16 @@ func (r *replayer) finish() error {
 	}
 	r.wg.Wait()
 	r.sideloads.Close()
-	return r.err()
+	if err := r.err(); err != nil {
+		return err
+	}
+	r.dropUnusedForks()
+	for _, load := range r.postponed {
+		if err := load(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // err returns the first error of a worker.

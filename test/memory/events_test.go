@@ -21,11 +21,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
-var events = []struct {
+type event struct {
 	name         string
 	run          func(*row, *testing.T)
 	needsCluster bool
-}{
+}
+
+var events = []event{
 	{"snapshot", (*row).snapshot, false},
 	{"backup", (*row).slowBackup, false},
 	{"restart", (*row).restart, false},
@@ -109,9 +111,7 @@ func (r *row) restart(t *testing.T) {
 
 // pauseFollower stops a follower for more writes than the leader keeps in memory.
 func (r *row) pauseFollower(t *testing.T) {
-	leader, err := r.Leader(within(t), 0)
-	must(t, err)
-	follower := r.Others(leader)[1] // the writers use the first node
+	follower := r.follower(t)
 	must(t, follower.Pause())
 	r.replace(t, r.bytes/4)
 	must(t, follower.Resume())
@@ -241,9 +241,7 @@ func (r *row) splitOnce(t *testing.T) {
 
 // lateSplit pauses a follower during a split, so that it must copy the keys while it catches up.
 func (r *row) lateSplit(t *testing.T) {
-	leader, err := r.Leader(within(t), 0)
-	must(t, err)
-	follower := r.Others(leader)[1] // the writers use the first node
+	follower := r.follower(t)
 	must(t, follower.Pause())
 	r.splitOnce(t)
 	must(t, follower.Resume())

@@ -59,7 +59,7 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 				for _, d := range dataTypes {
 					t.Run(d.name, func(t *testing.T) {
 						rows++
-						startRow(t, mebibytes*mib, nodes, d).run(t)
+						startRow(t, mebibytes*mib, nodes, d).run(t, events...)
 					})
 				}
 			}
@@ -67,6 +67,12 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 		t.Run(size+"MiB", func(t *testing.T) {
 			t.Run("one", onNodes(1))
 			t.Run("three", onNodes(3))
+			for _, e := range splitEvents {
+				t.Run("split-"+e.name, func(t *testing.T) {
+					rows++
+					startRow(t, mebibytes*mib, 3, cache).run(t, e)
+				})
+			}
 		})
 	}
 	t.Run("backlog", func(t *testing.T) {
@@ -103,7 +109,7 @@ func startRow(t *testing.T, bytes, nodes int, d dataType) *row {
 	return r
 }
 
-func (r *row) run(t *testing.T) {
+func (r *row) run(t *testing.T, events ...event) {
 	must(t, r.startWriters(within(t), t, r.bytes, false)())
 	if info := memoryInfo(r.dial(t)); info["used_memory"] < info["maxmemory"]/10*9 {
 		t.Fatalf("the node is full too early: %v", info)

@@ -33,8 +33,11 @@ var dataTypes = []dataType{
 	{"zsets", "ZADD K", "N V", "ZRANGE K 0 0", 200, 100},
 	{"streams", "XADD K *", "N V", "XRANGE K - +", 40, 200},
 	{"json", "JSON.SET K $", "V", "JSON.GET K", 1, 3000},
-	{"cache", "SET K", "V", "GET K", 1, 10_000}, // with eviction
+	cache,
 }
+
+// cache is the only type whose servers evict keys.
+var cache = dataType{"cache", "SET K", "V", "GET K", 1, 10_000}
 
 var noise = func() string {
 	var text []byte
@@ -44,7 +47,7 @@ var noise = func() string {
 	return string(text)
 }()
 
-func (d dataType) evicts() bool { return d.name == "cache" }
+func (d dataType) evicts() bool { return d == cache }
 
 func (d dataType) value(key, element int) string {
 	value := noise[(key*7919+element*401)%mib:][:d.bytes+key*7919%d.bytes]
@@ -54,28 +57,29 @@ func (d dataType) value(key, element int) string {
 	return value
 }
 
-func (d dataType) expand(template string, key, element int) []string {
+// writer keeps a node full. It writes each key only once, so a write with an unknown outcome cannot hide a loss.
+type writer struct {
+	dataType
+	tag          string // precedes each key
+	next         int    // key
+	acknowledged []int  // keys that must exist
+	written      int    // acknowledged bytes
+	lastError    string
+}
+
+func (w *writer) expand(template string, key, element int) []string {
 	words := strings.Fields(template)
 	for i, word := range words {
 		switch word {
 		case "K":
-			words[i] = fmt.Sprint("key:", key)
+			words[i] = fmt.Sprint(w.tag, "key:", key)
 		case "N":
 			words[i] = strconv.Itoa(element)
 		case "V":
-			words[i] = d.value(key, element)
+			words[i] = w.value(key, element)
 		}
 	}
 	return words
-}
-
-// writer keeps a node full. It writes each key only once, so a write with an unknown outcome cannot hide a loss.
-type writer struct {
-	dataType
-	next         int   // key
-	acknowledged []int // keys that must exist
-	written      int   // acknowledged bytes
-	lastError    string
 }
 
 // keysPerBatch returns the number of keys in about 512 KiB.

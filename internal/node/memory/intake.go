@@ -17,6 +17,7 @@ import (
 type Intake struct {
 	usage       *store.Memory
 	reserved    atomic.Int64 // bytes for entries and snapshots that are taken, but not applied yet
+	splits      atomic.Int32 // see BeginSplit
 	pausedUntil atomic.Pointer[time.Time]
 	// outdatedAt is the size of the data when the node became outdated, and at least 1. 0: it is not outdated.
 	outdatedAt atomic.Int64
@@ -27,6 +28,9 @@ var ErrNoRoom = errors.New("the data does not fit into the memory-limit of this 
 
 // errReserved means that the decision depends on entries or snapshots that are not applied yet.
 const errReserved = wal.BusyError("earlier entries may use up memory-limit")
+
+// errSplitting means that the decision depends on memory that a split is about to free.
+const errSplitting = wal.BusyError("a split is freeing memory")
 
 // pauseAfterRefusal is how long a node counts as paused. Leaders repeat their offers more often than that.
 const pauseAfterRefusal = 3 * time.Second
@@ -43,16 +47,30 @@ func (in *Intake) refuse() error {
 }
 
 // AdmitCommitted decides about a committed entry or a snapshot that adds at least some bytes. It returns
-// nil, ErrNoRoom, or wal.ErrBusy if the caller should ask again after the reservations have ended.
+// nil, ErrNoRoom, or wal.ErrBusy if the caller should ask again after the reservations or splits have ended.
 func (in *Intake) AdmitCommitted(growth int64) error {
 	reserved := in.reserved.Load()
 	switch {
+	case in.AwaitsSplit(growth):
+		return errSplitting
 	case !in.Limited() || in.usage.Data()+reserved+growth <= Ceiling(in.usage):
 		return nil
 	case reserved > 0:
 		return errReserved
 	}
 	return in.refuse()
+}
+
+// BeginSplit announces that a split is removing its moved keys from the old partition, until end is called. The
+// memory limit does not count these keys, but a container does.
+func (in *Intake) BeginSplit() (end func()) {
+	in.splits.Add(1)
+	return func() { in.splits.Add(-1) }
+}
+
+// AwaitsSplit reports whether a split must free memory before the budget has room for this many more bytes.
+func (in *Intake) AwaitsSplit(growth int64) bool {
+	return in.splits.Load() > 0 && in.reserved.Load()+growth > in.usage.Budget().Room()
 }
 
 // Reserve counts bytes as used until a call with the negative number.
@@ -67,6 +85,9 @@ func (in *Intake) Reserve(bytes int64) { in.reserved.Add(bytes) }
 // applyLags means that the replica has committed entries left to apply, for example because its disk hangs. The
 // node's reports do not show their data, so new writes wait if there is a lot of it.
 func (in *Intake) AdmitUncommitted(applyLags bool) error {
+	if in.AwaitsSplit(0) {
+		return errSplitting
+	}
 	limit := in.usage.Limit()
 	room := Ceiling(in.usage) - min(in.usage.Data(), limit)
 	if in.Limited() && applyLags && in.reserved.Load() > room {

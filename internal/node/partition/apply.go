@@ -92,6 +92,9 @@ func (m *machine) Refusal(err error) error {
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)
+	if f != nil && p.set.NewSpill != nil {
+		f.View.SpillTo(p.set.NewSpill(p.position()))
+	}
 	if _, ok := command.TransactionOf(entry); ok {
 		if id := p.group.Barrier(); !id.IsZero() && p.raft.Leads() && !p.replacing {
 			p.set.AtBarrier(id, p.backupView())

@@ -32,7 +32,6 @@ func (p *Partition) SetJoined(parts []changelog.Member) { p.joined = parts }
 func (p *Partition) Reset() {
 	for _, f := range p.Recovered.Forks {
 		f.View.Close()
-		f.SetDuplicateBytes(0)
 	}
 	p.Recovered = RecoveredSplits{}
 	p.forkedAt = 0

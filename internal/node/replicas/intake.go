@@ -28,7 +28,7 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 	st, _ := s.Loop.Host().Status(group)
 	catchingUp := entries[0].GetIndex() <= commit
 	applyLags := st.Applied < st.Commit
-	if !catchingUp && !applyLags && !intake.Outdated() {
+	if !catchingUp && !applyLags && !intake.Outdated() && !intake.AwaitsSplit(0) {
 		return len(entries)
 	}
 	p := s.Partitions.OfGroup(group)

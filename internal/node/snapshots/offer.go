@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -82,6 +83,12 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	}
 	var first snapshot.Meta
 	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
+		// The memory limit does not apply, because the partition may have no other way to a majority.
+		if budget := r.store.Memory.Budget(); budget.Limited() && budget.Used()+info.Payload > budget.Size() {
+			r.store.Logger.Warn("a new partition does not fit into this node's container; give it more memory",
+				"partition", p.Number, "bytes", info.Payload)
+			return memory.ErrNoRoom
+		}
 		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.Dir.Node) == id {
 			reserved = r.reserve(group, id)
 		}

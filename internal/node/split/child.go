@@ -3,9 +3,9 @@ package split
 import (
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -48,26 +48,36 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	s.Group.Go(func() {
 		defer s.reserved.Add(-reserved)
 		defer f.SetDuplicateBytes(0)
-		started := !late || s.startLate(a)
-		f.View.Close()
-		if !creates {
-			s.discountMoved(a)
-		}
-		if started && s.awaitMajority(a) && s.dropMoved(a) == nil {
+		if s.divideTable(a, late) && s.awaitMajority(a) {
 			parent.Splits.EndSplit()
 			s.Logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", f.Into)
-			f.SetDuplicateBytes(0)
 			s.saveParent(parent)
 		}
 	})
 }
 
-// discountMoved stops counting the moved keys against the memory limit, for a child that exists already. It may be
-// empty, because its leader has reached this node first. The parent keeps the keys until the child has its snapshot, so
-// a full node would otherwise refuse that snapshot forever.
-func (s *Splitter) discountMoved(a *applied) {
-	moves := fork.MovingKeys(a.At, a.Group)
-	a.SetDuplicateBytes(movingBytes(s.Context, a.parent.Table, moves, true))
+// divideTable removes the moved keys from the parent's table. If late is set, the child has yet to get them, and to
+// start. It returns false if the node closes.
+//
+// Entries and snapshots may wait for the memory that this frees, so it must not wait for other nodes.
+func (s *Splitter) divideTable(a *applied, late bool) bool {
+	defer s.Partitions.Limiter.Intake.BeginSplit()()
+	ok := !late || a.Filled || s.fill(a)
+	a.View.Close()
+	if !ok {
+		return false
+	}
+	if late {
+		a.child.SetFork(a.Fork)
+		a.parent.Splits.CountMoved(a.Fork, a.child.Table)
+		s.Group.Go(func() { s.startLate(a) })
+	}
+	if s.dropMoved(a) != nil {
+		return false
+	}
+	a.SetDuplicateBytes(0)
+	a.CompactParent()
+	return true
 }
 
 // startAtOnce starts the replica of a child whose table is filled, before it has a snapshot. vote is a
@@ -91,32 +101,21 @@ func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 	}
 }
 
-// startLate fills the child's table, saves it, and then starts its replica. It returns false if the node closes.
-func (s *Splitter) startLate(a *applied) bool {
-	if !a.Filled {
-		a.child.Table.FreeGarbage() // of an early copy that was too late
-		pending := pendingCopy{
-			budget: s.Partitions.Limiter.Usage.Budget(), child: a.child.Table, expected: a.parent.Table.Stats().Data / 2,
-		}
-		pending.expected = min(pending.expected, pending.budget.Room()) // a guess must not make a cache evict
-		err := a.Fill(a.child.Table, func() error {
-			pending.update()
-			a.SetDuplicateBytes(a.child.Table.Stats().Data)
-			return s.Context.Err()
-		})
-		pending.end()
-		if err != nil {
-			if s.Context.Err() == nil {
-				s.Fatal("copy the entries of a new partition", err)
-			}
-			return false
-		}
+// fill moves the keys to a child without an early copy. It returns false if the node closes.
+func (s *Splitter) fill(a *applied) bool {
+	a.child.Table.FreeGarbage() // of an early copy that was too late
+	err := a.Fill(a.child.Table, s.Context.Err)
+	if err != nil && s.Context.Err() == nil {
+		s.Fatal("copy the entries of a new partition", err)
 	}
-	a.View.Close() // it would grow while the disk is slow
-	a.child.SetFork(a.Fork)
-	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
-	return s.save(a.child) &&
+	return err == nil
+}
+
+// startLate saves a child whose table is filled, and then starts its replica.
+func (s *Splitter) startLate(a *applied) {
+	if s.save(a.child) {
 		s.Loop.Do(func() { s.startRaft(a.child, raftgroup.RaftConfig{Hard: a.hard, Campaign: a.parent.Leads()}) })
+	}
 }
 
 // Adopt saves a child that has loaded an offered snapshot (see Misses), and starts its replica. It returns false if
@@ -144,8 +143,8 @@ func (s *Splitter) saveLater(parent, child *partition.Partition) {
 	})
 }
 
-// saveParent writes a snapshot without the moved keys, if the node is in a container. Until then, a restart would hold
-// these keys twice, so their memory stays reserved.
+// saveParent writes a snapshot without the moved keys, if the node is in a container. Until then, a restart would load
+// these keys with the parent, so their memory stays reserved.
 func (s *Splitter) saveParent(parent *partition.Partition) {
 	if !s.Partitions.Memory.Budget().Limited() {
 		return
@@ -199,7 +198,7 @@ func (s *Splitter) dropMoved(a *applied) error {
 	keys := float64(max(a.child.Table.Len(), 1))
 	dropped := 0.0
 	moved := func(key []byte) bool {
-		if ring.Slot(key) < a.At {
+		if !a.IsMoved(key) {
 			return false
 		}
 		dropped++
@@ -207,6 +206,9 @@ func (s *Splitter) dropMoved(a *applied) error {
 	}
 	return a.parent.Splits.DropMoved(a.parent.Table, moved, func() error {
 		a.SetDuplicateBytes(int64(bytes * max(1-dropped/keys, 0)))
+		if s.Partitions.Memory.Budget().Level() >= footprint.Short { // writes are waiting
+			return s.Context.Err()
+		}
 		return duty.Rest(s.Context)
 	})
 }

@@ -14,9 +14,9 @@
 //	       reserved in     entry           entry applied    child has       child has applied
 //	       the meta group  proposed        at index i       a leader        an entry after i
 //	time   ──┼───────────────┼───────────────┼────────────────┼───────────────┼────────────────────▶
-//	phase    │ 1. copy       │ 2. commit     │ 3. election    │ 4. save       │ 5. drop
+//	phase    │ 1. copy       │ 2. commit     │ 3. election    │ 4. save       │ 5. end
 //	         │               │               │                │               │
-//	parent   │ serves the key                │ refuses the key, but still has it; then deletes it
+//	parent   │ serves the key                │ refuses the key, and deletes it in the background
 //	child    │ is a table with copies        │ is a Raft group│ serves the key
 //	         │               │               │                │               │
 //	write    │ executed by   │ before i: same│ waits for the  │ executed by the child
@@ -35,15 +35,16 @@
 //     election. A write waits in the child's queue, and is then proposed, or redirected to the winner. This is
 //     the only phase in which the moved keys are unavailable.
 //  4. Save. The child executes writes, and the node writes the child's first snapshot in the background.
-//  5. Drop. An applied entry after i proves that a majority has the child. The parent deletes the moved keys.
-//     Phases 4 and 5 overlap, and neither delays a write. In a container, the node then saves the parent too.
+//  5. End. An applied entry after i proves that a majority has the child. When the parent has also deleted the
+//     moved keys from its table, it may write snapshots again. In a container, the node saves it immediately.
+//     Phases 4 and 5 overlap, and delay writes only while memory is short.
 //
 // The child inherits the parent's sessions. So a retry of a write that the parent has executed gets the stored
 // result from the child, and takes effect only once. Versions do not go back, because the child's indexes
 // continue at i.
 //
-// A replica can meet the entry without a copy, after a restart or if it lags. Then it copies the keys from a
-// copy-on-write view, and saves the child before it starts the child's replica. Only this replica is
+// A replica can meet the entry without a copy, after a restart, if it lags, or if its memory has run out. Then it
+// moves the keys (fork.Fork.Fill), and saves the child before it starts the child's replica. Only this replica is
 // delayed. A replica that skips the entry, because it gets a snapshot of the parent, also gets a snapshot of the
 // child: from the child's leader, or from any replica if there is none (Splitter.Misses).
 //
@@ -66,5 +67,5 @@
 //	for each copy           waits for memory, copies, and keeps the copy up to date. It holds the parent's lock
 //	                        for one step at a time, and never while it waits for the loop
 //	for each finished copy  asks the other replicas whether they are ready, if this node leads the parent
-//	for each applied split  one for phase 4, and one for phase 5
+//	for each applied split  one for phase 4, and one that deletes the moved keys and waits for phase 5
 package split

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -139,8 +140,9 @@ func (s *Splitter) KeepVote(m *raftgroup.Message) {
 }
 
 var (
-	errBroken = errors.New("the copy has to begin again")
-	errSplit  = errors.New("the partition has been split or removed")
+	errBroken   = errors.New("the copy has to begin again")
+	errSplit    = errors.New("the partition has been split or removed")
+	errNoMemory = errors.New("the budget is exhausted")
 )
 
 // copy copies the moving keys, and keeps the copies up to date until the split is applied.
@@ -150,9 +152,13 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	if err != nil {
 		return err
 	}
-	defer c.parent.Locked(func(*statemachine.Group) { c.parent.Splits.AbortMirror(m) })
-	steps := copySteps{ctx, c.parent, m, snapshot.NewDutyCycle(time.Now)}
-	pending := pendingCopy{budget: s.Partitions.Limiter.Usage.Budget(), child: c.child.Table, expected: c.expectedBytes}
+	defer func() {
+		c.parent.Locked(func(*statemachine.Group) { c.parent.Splits.AbortMirror(m) })
+		c.child.Table.FreeGarbage() // the sweeper may not know the partition yet
+	}()
+	budget := s.Partitions.Memory.Budget()
+	steps := copySteps{ctx, c.parent, m, snapshot.NewDutyCycle(time.Now), budget}
+	pending := pendingCopy{budget: budget, child: c.child.Table, expected: c.expectedBytes}
 	for more := true; more && err == nil; {
 		pending.update()
 		err = steps.do(func() { more = m.Scan() })
@@ -171,13 +177,16 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 		}
 		timeutil.Sleep(ctx, rest) // the next step reports the end of ctx
 	}
+	if err == errNoMemory {
+		s.Logger.Warn("the container has no memory left for the copy of a split; the keys are moved after the split",
+			"partition", c.parent.Number)
+	}
 	return err
 }
 
 // beginMirror starts copying the parent's table. It waits while a snapshot replaces that table, and while the replica
 // lags behind an earlier split.
 func (c *earlyCopy) beginMirror(ctx context.Context) (m *fork.Mirror, err error) {
-	c.child.Table.FreeGarbage() // of an earlier attempt; the sweeper does not know the partition yet
 	for {
 		c.parent.Locked(func(g *statemachine.Group) {
 			switch {
@@ -203,6 +212,7 @@ type copySteps struct {
 	parent *partition.Partition
 	mirror *fork.Mirror
 	duty   *snapshot.DutyCycle
+	budget *footprint.Budget
 }
 
 // do calls work with the parent's lock, and then rests.
@@ -213,6 +223,8 @@ func (s copySteps) do(work func()) (err error) {
 		case err != nil:
 		case !s.parent.Splits.Mirrors(s.mirror), s.parent.Replacing():
 			err = errBroken
+		case s.budget.Level() == footprint.Exhausted: // leaders cannot hold back writes for a follower that lags
+			err = errNoMemory
 		default:
 			work()
 		}

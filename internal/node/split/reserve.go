@@ -115,16 +115,12 @@ func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 func (c *earlyCopy) measure(ctx context.Context, worstCase bool) int64 {
 	var moves func(key []byte) bool
 	c.parent.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
-	return movingBytes(ctx, c.parent.Table, moves, worstCase)
-}
-
-// movingBytes returns the memory of the keys of a table that move, with or without their large collections.
-func movingBytes(ctx context.Context, table *store.Table, moves func(key []byte) bool, withCollections bool) int64 {
+	table := c.parent.Table
 	var copied, all int64
 	add := func(e *store.Entry) {
 		bytes := int64(len(e.Key)+entryOverhead) + e.Bytes()
 		all += bytes
-		if !withCollections {
+		if !worstCase {
 			bytes = int64(len(e.Key) + entryOverhead + len(e.Value))
 		}
 		if moves(e.Key) {

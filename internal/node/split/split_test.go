@@ -176,6 +176,9 @@ func TestSplitter_CopiesAfterTheEntryIfThereIsNoEarlyCopy(t *testing.T) {
 		if f.child.Mode() != partition.ModeForming {
 			t.Fatalf("a child without a snapshot is in mode %d", f.child.Mode())
 		}
+		if held := f.parent.Table.Len() + f.child.Table.Len(); held != keys {
+			t.Errorf("while the disk is full, the tables have %d keys, want %d", held, keys)
+		}
 		f.diskFull.Store(false)
 		f.step()
 		f.expectDivided(4000)
@@ -237,5 +240,44 @@ func TestSplitter_InAContainerKeepsMemoryReservedUntilARestartWouldLoadEachKeyOn
 		if saved := f.savedKeys[0].Load() + f.savedKeys[1].Load(); saved != keys || f.ReservedBytes() != 0 {
 			t.Errorf("the new snapshots have %d of %d keys, and %d bytes are reserved", saved, keys, f.ReservedBytes())
 		}
+	})
+}
+
+func TestSplitter_GivesUpItsCopyWhenTheBudgetIsExhausted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := footprint.NewBudget(256 << 20)
+		f := newFixtureWithin(t, budget)
+		f.step()
+		budget.AddTables(budget.Size() - budget.Used() + 1)
+		time.Sleep(time.Second)
+		if f.child.Table.Len() > 0 || budget.Level() == footprint.Exhausted {
+			t.Errorf("the copy still has %d keys, and the level is %d", f.child.Table.Len(), budget.Level())
+		}
+		f.step()
+		f.expectDivided(4000)
+	})
+}
+
+func TestSplitter_EntriesWaitForTheMemoryOfMovedKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := footprint.NewBudget(256 << 20)
+		f := newFixtureWithin(t, budget)
+		mayDrop := make(chan struct{})
+		f.BeforeDrop = func(context.Context) { <-mayDrop }
+		expect := func(when string, want error) {
+			intake := f.set.Limiter.Intake
+			committed, uncommitted := intake.AdmitCommitted(1), intake.AdmitUncommitted(false)
+			if !errors.Is(committed, want) || !errors.Is(uncommitted, want) {
+				t.Errorf("%s, entries get %v and %v, want %v", when, committed, uncommitted, want)
+			}
+		}
+		f.step()
+		f.step()
+		expect("with enough memory", nil)
+		budget.AddTables(budget.Size() - budget.Used())
+		expect("in a full container", wal.ErrBusy)
+		close(mayDrop)
+		f.step()
+		expect("after the split", nil)
 	})
 }

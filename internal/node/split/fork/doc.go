@@ -8,8 +8,8 @@
 //	at the entry               Parent.AfterApply completes the copy, and returns the child as a [Fork]
 //	after the entry            the child serves it; the parent's table has it until Parent.DropMoved
 //
-// Without a mirror, for example after a restart, [Fork.Fill] copies the keys from a copy-on-write view that
-// was taken at the entry.
+// Without a mirror, for example after a restart, [Fork.Fill] moves the keys. It reads them from a copy-on-write
+// view that was taken at the entry.
 //
 // Deleting the moved keys can take seconds. Meanwhile they count neither as keys of the parent
 // ([Parent.Databases]) nor for the memory limit ([Fork.SetDuplicateBytes]).

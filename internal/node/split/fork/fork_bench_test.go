@@ -11,21 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// BenchmarkForkFill copies the upper half of a partition with 500,000 entries of 100 bytes.
+// BenchmarkForkFill moves the upper half of a partition with 500,000 entries of 100 bytes.
 func BenchmarkForkFill(b *testing.B) {
 	parent := store.New(store.Options{Stripes: 16})
 	defer parent.Close()
 	value := make([]byte, 100)
-	for i := range 500_000 {
-		key := fmt.Appendf(nil, "record:%09d", i)
-		h := parent.Hash(key)
-		s := parent.Stripe(h)
-		s.Lock()
-		s.Put(h, key, value, store.Meta{Version: 1})
-		s.Unlock()
-	}
 	for b.Loop() {
-		f := &Fork{Split: command.Split{At: ring.Slots / 2}, Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), View: parent.NewView()}
+		b.StopTimer()
+		for i := range 500_000 {
+			key := fmt.Appendf(nil, "record:%09d", i)
+			s, h := parent.LockKey(key)
+			s.Put(h, key, value, store.Meta{Version: 1})
+			s.Unlock()
+		}
+		b.StartTimer()
+		g := statemachine.NewGroup(types.Table(), 2, statemachine.State{})
+		f := new(Parent).NewFork(command.Split{At: ring.Slots / 2}, g, parent, store.NewMemory(0))
 		child := store.New(store.Options{Stripes: 16})
 		if err := f.Fill(child, func() error { return nil }); err != nil {
 			b.Fatal(err)

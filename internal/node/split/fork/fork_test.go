@@ -28,7 +28,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 		index++
 		command.SetTimestamp(entry, 1000+int64(index))
 		err := g.Apply(parent, index, 2, entry, nil)
-		return new(Parent).AfterApply(g, parent, nil, entry), err
+		return new(Parent).AfterApply(g, parent, store.NewMemory(0), entry), err
 	}
 	key := func(i int) []byte { return fmt.Appendf(nil, "key-%d", i) }
 	const keys = 2000
@@ -52,9 +52,6 @@ func TestFork_DividesTheEntries(t *testing.T) {
 		}
 	}
 	if err := f.Fill(child, func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
-	if err := new(Parent).DropMoved(parent, g.Moved(), func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if parent.Len() != 0 {
@@ -82,7 +79,7 @@ func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	s.Lock()
 	s.Put(h, []byte("k"), nil, store.Meta{Version: 1})
 	s.Unlock()
-	f := &Fork{Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), View: table.NewView()}
+	f := new(Parent).NewFork(command.Split{}, statemachine.NewGroup(types.Table(), 2, statemachine.State{}), table, store.NewMemory(0))
 	defer f.View.Close()
 	into := store.New(store.Options{})
 	defer into.Close()

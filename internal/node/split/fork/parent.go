@@ -12,7 +12,7 @@ import (
 // Parent is the state of the splits of one partition on one node. The zero value has no split. Its methods
 // get the table and the group as arguments, because recovery and snapshots replace them.
 type Parent struct {
-	splitting atomic.Int32 // the number of applied splits whose moved keys the table still has
+	splitting atomic.Int32 // the number of applied splits before their EndSplit
 	unsaved   atomic.Int32 // the number of children that have no snapshot yet
 	mirror    *Mirror      // guarded by the partition's lock; nil: no keys are being copied
 
@@ -69,10 +69,7 @@ func (p *Parent) AfterApply(g *statemachine.Group, table *store.Table, usage *st
 		return nil
 	}
 	split, _ := command.SplitOf(entry)
-	f := &Fork{
-		Split: split, First: child.State(), Group: child, View: table.NewView(),
-		generations: table.Generations(), usage: usage,
-	}
+	f := p.NewFork(split, child, table, usage)
 	p.begin()
 	switch {
 	case m == nil:
@@ -97,10 +94,10 @@ func (p *Parent) begin() {
 	p.uncounted++
 }
 
-// HasMovedKeys reports whether the table still has keys that a split has moved to a child.
+// HasMovedKeys reports whether the table may still have keys that a split has moved to a child.
 func (p *Parent) HasMovedKeys() bool { return p.splitting.Load() > 0 }
 
-// EndSplit records that the moved keys of one split are deleted.
+// EndSplit records that the moved keys of one split are deleted, and that snapshots may leave them out.
 func (p *Parent) EndSplit() { p.splitting.Add(-1) }
 
 // Reset ends all splits, because the table is emptied or their keys are dropped together.
