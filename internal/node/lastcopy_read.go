@@ -30,6 +30,7 @@ func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery
 	defer n.set.CloseTables()
 	defer n.sideloaded.Close()
 	r := n.newRecovery()
+	r.salvages = true
 	found, err := s.read(ctx, r)
 	if err != nil {
 		return fmt.Errorf("%s cannot be read; leave it out, or examine it with 'vega-server check': %w", s.Path, err)

@@ -21,6 +21,8 @@ type recovery struct {
 	*Node
 	partitions []*partition.Partition // all partitions of the node
 	libraries  [][]byte               // the sources of the imported function libraries
+	// salvages is set for "vega-server recover", which also needs the copies that a start would discard.
+	salvages bool
 
 	// The results of the steps. The index of both slices is the group.
 	loaded         []snapshot.Loaded
@@ -52,7 +54,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	if err := snapshot.Clean(r.opts.FS, r.dir.SnapshotDir()); err != nil && !datadir.IsReadOnly(err) {
 		return err
 	}
-	if r.set.Memory.Budget().Limited() {
+	if r.set.Memory.Budget().Limited() && !r.salvages {
 		if err := r.findRecentChildren(groups[1:]); err != nil {
 			return err
 		}
@@ -153,6 +155,7 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 	r.prepareGroups()
 	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, r.workers())
 	replayer.postponed = r.postponedLoads(ctx)
+	replayer.salvages = r.salvages
 	o.FS = r.opts.FS
 	o.Dir = r.dir.LogDir()
 	log, err := wal.Open(o, func(rec wal.Record) error {
@@ -172,6 +175,9 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 	err = cmp.Or(err, replayer.finish())
 	if err == nil {
 		err = check()
+	}
+	if err == nil {
+		err = r.loadRemaining(replayer.postponed)
 	}
 	if err == nil {
 		return log, nil

@@ -59,6 +59,19 @@ func (r *recovery) postponedLoads(ctx context.Context) map[uint32]func() error {
 	return loads
 }
 
+// loadRemaining loads the postponed snapshots of the groups without entries in the log, if the node keeps them.
+func (r *recovery) loadRemaining(loads map[uint32]func() error) error {
+	for group, load := range loads {
+		if status := r.describe().StatusOf(r.groups[group]); status == statusAbsent || status == statusDamaged {
+			continue
+		}
+		if err := load(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // loadVerified fills the table of a group from the snapshot that loadSnapshots has chosen. It is too late to fall back
 // on an older one.
 func (r *recovery) loadVerified(ctx context.Context, group uint32) error {

@@ -29,8 +29,10 @@ type replayer struct {
 	partitions []*partition.Partition
 	sideloads  *sideload.Replay
 	joined     []wal.Record // copies of the first parts of a write to several partitions
-	// postponed has the functions that load the snapshots of some groups: see recovery.findRecentChildren.
+	// postponed has the functions that load the snapshots of some groups: see recovery.findRecentChildren. The
+	// replayer deletes those that it has called.
 	postponed map[uint32]func() error
+	salvages  bool // see recovery
 }
 
 // replayRecord is a record with the parts of its write: see Partition.SetJoined.
@@ -221,13 +223,14 @@ func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork
 	return nil
 }
 
-// dropUnusedForks frees the moved keys of the splits whose child has started from its own snapshot. Their views would
+// dropUnusedForks frees the moved keys of the splits whose child has started without them. Their views would
 // also keep the old value of every key that the rest of the log changes. All workers are idle.
 func (r *replayer) dropUnusedForks() {
 	for _, p := range r.partitions {
 		for _, f := range p.Recovered.Forks {
 			_, started := r.groups[partition.GroupID(f.Into)].Raft()
-			if f.Restored || !started || r.partitions[f.Into].State().Index == 0 {
+			fillsEmptyChild := r.salvages && r.partitions[f.Into].State().Index == 0
+			if f.Restored || !started || fillsEmptyChild {
 				continue
 			}
 			f.Restored = true
@@ -288,16 +291,8 @@ func (r *replayer) finish() error {
 	}
 	r.wg.Wait()
 	r.sideloads.Close()
-	if err := r.err(); err != nil {
-		return err
-	}
 	r.dropUnusedForks()
-	for _, load := range r.postponed {
-		if err := load(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.err()
 }
 
 // err returns the first error of a worker.

@@ -10,11 +10,9 @@ import (
 	"maps"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -130,18 +128,23 @@ func TestSplit_FullNodeTakesTheSnapshotOfAChildThatStartedEmpty(t *testing.T) {
 		}
 		late.set.Limiter.Usage.SetLimit(late.set.Limiter.Usage.Data())
 		into := late.set.Slots().Load().Len()
-		late.loop.DoAndWait(func() {
-			parent, _ := late.loop.Host().Status(partition.GroupID(0))
-			child := late.set.Partitions()[into]
-			child.Open()
-			empty := raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: parent.Replica}}
-			if err := child.StartRaft(empty, late.splitter.Begin); err != nil {
-				t.Error(err)
-			}
-		})
+		c.startEmptyChild(late, into)
 		c.split(0, into)
 		c.divided(0, into)
 		c.holdEverywhere(want)
+	})
+}
+
+// startEmptyChild starts a replica of a child of partition 0, as a message from the child's leader would.
+func (c *testCluster) startEmptyChild(n *Node, into int) {
+	n.loop.DoAndWait(func() {
+		parent, _ := n.loop.Host().Status(partition.GroupID(0))
+		child := n.set.Partitions()[into]
+		child.Open()
+		empty := raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: parent.Replica}}
+		if err := child.StartRaft(empty, n.splitter.Begin); err != nil {
+			c.t.Error(err)
+		}
 	})
 }
 
@@ -158,47 +161,6 @@ func (c *testCluster) fillUpperHalf() map[string]string {
 	}
 	c.holdEverywhere(written)
 	return written
-}
-
-func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
-	for name, unsaved := range map[string]int{"parent is not saved": 0, "child is not saved": 1} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
-				c := &testCluster{t: t, partitions: 1}
-				n := c.add(wal.Always)
-				c.add(wal.Always)
-				c.add(wal.Always)
-				c.settled(3)
-				want := map[string]string{}
-				c.putMany(want, "key-", 5000, strings.Repeat("x", 6<<10))
-				before := n.set.Memory.Resident()
-				c.failSnapshotsOf(unsaved)
-				c.divided(0, c.reserveSplit(0))
-				suite.Eventually(t, "the child is saved, if it can be", func() bool {
-					return unsaved == 1 || !n.set.Partitions()[0].Splits.LogNeeded()
-				})
-				c.putMany(want, "key-", 10, "new")
-				c.holdEverywhere(want)
-				c.stop(0)
-
-				budget := footprint.NewBudget(56 << 20)
-				c.opts[0].Budget = budget
-				var excessive atomic.Int64
-				c.hooks[0].set(func(vfs.Op) error {
-					if used := budget.Used(); used > before*5/4 {
-						excessive.Store(used)
-					}
-					return nil
-				})
-				c.start(0)
-				c.holdEverywhere(want)
-				if used := excessive.Load(); used > 0 {
-					t.Errorf("the start took %d bytes for tables of %d", used, before)
-				}
-			})
-		})
-	}
 }
 
 func TestSplit_WaitsForMemory(t *testing.T) {

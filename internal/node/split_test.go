@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -275,6 +277,11 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
+		budget := footprint.NewBudget(256 << 20)
+		c.stop(2)
+		c.opts[2].Budget = budget
+		c.start(2)
+		c.settled(3)
 		c.put("key", "value")
 		n := c.nodes[2]
 		parent := c.partitionOf("key")
@@ -304,6 +311,11 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			t.Fatal(err)
 		}
 
+		id := g.Configuration().ReplicaOn(n.dir.Node)
+		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, budget.Size()+1, offered); err != memory.ErrNoRoom {
+			t.Fatalf("an offer that exceeds the container gets %v, want %v", err, memory.ErrNoRoom)
+		}
+
 		// The power is cut when the replica has started, before the log stores that.
 		disk := c.disks[2]
 		left := make(chan *vfs.Mem, 1)
@@ -314,7 +326,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			}
 			return nil
 		})
-		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, g.Configuration().ReplicaOn(n.dir.Node), size, offered); err != nil {
+		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, size, offered); err != nil {
 			t.Fatal(err)
 		}
 		c.disks[2] = <-left

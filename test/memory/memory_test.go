@@ -6,6 +6,8 @@
 // A row is named size/nodes/type/event. The events of a type run one after the other on the same servers:
 //
 //	make test-memory RUN=256MiB/three/hashes/split
+//
+// The rows size/split-stuck and size/split-crash have only one event each.
 package memory
 
 import (

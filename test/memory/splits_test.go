@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
@@ -32,21 +33,25 @@ func (r *row) follower(t *testing.T) *clustertest.Node {
 // splitWithoutSnapshots keeps a follower from starting the new partition, while the old one fills the cache again. A
 // slow disk or a busy machine has the same effect for a shorter time.
 func (r *row) splitWithoutSnapshots(t *testing.T) {
+	// The leader of both partitions sees that the follower is stuck, and ignores its reports.
+	must(t, r.Command(within(t), wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: "together"}, nil))
+	// The follower must get the split from the log, so its pause must be short.
+	c := r.dial(t)
+	for info := memoryInfo(c); info["used_memory"] > info["maxmemory"]/5*4; info = memoryInfo(c) {
+		for _, w := range r.writers {
+			w.remove(c)
+		}
+	}
+	r.settle(t)
 	follower := r.follower(t)
 	snapshots := filepath.Join(follower.DataDir, "snapshots")
 	must(t, follower.Pause())
 	must(t, os.Rename(snapshots, snapshots+".away"))
 	r.splitOnce(t)
-	lowerHalf := &writer{dataType: cache, tag: "{b}"} // slot 3300
-	// The leader cannot consider the memory of a paused follower. Each round is small enough to stay in its log.
-	for range 8 {
-		must(t, follower.Resume())
-		timeutil.Sleep(t.Context(), 3*time.Second)
-		must(t, follower.Pause())
-		must(t, lowerHalf.run(within(t), r.dial(t), r.bytes/24, true))
-	}
 	must(t, follower.Resume())
-	must(t, lowerHalf.run(within(t), r.dial(t), r.bytes/4, true)) // the follower must not hold back these writes
+	timeutil.Sleep(t.Context(), time.Second)          // so that it applies the split first
+	lowerHalf := &writer{dataType: cache, tag: "{b}"} // slot 3300
+	must(t, lowerHalf.run(within(t), c, r.bytes/4*3, true))
 	must(t, os.Rename(snapshots+".away", snapshots))
 }
 

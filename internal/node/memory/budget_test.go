@@ -44,3 +44,22 @@ func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
 		})
 	}
 }
+
+func TestIntake_RefusesNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
+	const limit = 4 << 20
+	budget := footprint.NewBudget(90 << 20)
+	n := newFakeNode(t, limit)
+	n.Usage.Within(budget)
+	budget.AddTables(budget.Size() + 1)
+	if err := n.Intake.AdmitUncommitted(false); err != nil {
+		t.Errorf("below the memory limit, a write gets %v", err)
+	}
+	n.fill("key", limit*3/2)
+	if err := n.Intake.AdmitUncommitted(false); !errors.Is(err, ErrNoRoom) {
+		t.Errorf("above the ceiling, a write gets %v, want %v", err, ErrNoRoom)
+	}
+	budget.AddTables(-budget.Size())
+	if err := n.Intake.AdmitUncommitted(false); err != nil {
+		t.Errorf("with room in the budget, a write gets %v", err)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -51,7 +52,7 @@ func (in *Intake) refuse() error {
 func (in *Intake) AdmitCommitted(growth int64) error {
 	reserved := in.reserved.Load()
 	switch {
-	case in.AwaitsSplit(growth):
+	case in.awaitsSplit(growth):
 		return errSplitting
 	case !in.Limited() || in.usage.Data()+reserved+growth <= Ceiling(in.usage):
 		return nil
@@ -68,8 +69,8 @@ func (in *Intake) BeginSplit() (end func()) {
 	return func() { in.splits.Add(-1) }
 }
 
-// AwaitsSplit reports whether a split must free memory before the budget has room for this many more bytes.
-func (in *Intake) AwaitsSplit(growth int64) bool {
+// awaitsSplit reports whether a split must free memory before the budget has room for this many more bytes.
+func (in *Intake) awaitsSplit(growth int64) bool {
 	return in.splits.Load() > 0 && in.reserved.Load()+growth > in.usage.Budget().Room()
 }
 
@@ -85,7 +86,7 @@ func (in *Intake) Reserve(bytes int64) { in.reserved.Add(bytes) }
 // applyLags means that the replica has committed entries left to apply, for example because its disk hangs. The
 // node's reports do not show their data, so new writes wait if there is a lot of it.
 func (in *Intake) AdmitUncommitted(applyLags bool) error {
-	if in.AwaitsSplit(0) {
+	if in.awaitsSplit(0) {
 		return errSplitting
 	}
 	limit := in.usage.Limit()
@@ -95,6 +96,10 @@ func (in *Intake) AdmitUncommitted(applyLags bool) error {
 	}
 	bound := max(in.outdatedAt.Load(), Ceiling(in.usage))
 	if in.Limited() && in.Outdated() && in.usage.Data() > bound+bound/8 {
+		return in.refuse()
+	}
+	// The leader also ignores the reports of a node that is stuck in another partition, and the node may not know that.
+	if in.usage.Budget().Level() == footprint.Exhausted && in.usage.Data() > Ceiling(in.usage) {
 		return in.refuse()
 	}
 	return nil

@@ -28,7 +28,8 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 	st, _ := s.Loop.Host().Status(group)
 	catchingUp := entries[0].GetIndex() <= commit
 	applyLags := st.Applied < st.Commit
-	if !catchingUp && !applyLags && !intake.Outdated() && !intake.AwaitsSplit(0) {
+	hasRoom := s.Partitions.Memory.Budget().Room() >= 0
+	if !catchingUp && !applyLags && !intake.Outdated() && hasRoom {
 		return len(entries)
 	}
 	p := s.Partitions.OfGroup(group)

@@ -81,12 +81,12 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	if !r.Loop.DoAndWait(func() { lacks = r.Splitter.Misses(group, id) }) || !lacks {
 		return r.unwantedError(group, id)
 	}
+	if !r.hasRoomForOffer(p, size) {
+		return memory.ErrNoRoom
+	}
 	var first snapshot.Meta
 	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
-		// The memory limit does not apply, because the partition may have no other way to a majority.
-		if budget := r.store.Memory.Budget(); budget.Limited() && budget.Used()+info.Payload > budget.Size() {
-			r.store.Logger.Warn("a new partition does not fit into this node's container; give it more memory",
-				"partition", p.Number, "bytes", info.Payload)
+		if !r.hasRoomForOffer(p, info.Payload) {
 			return memory.ErrNoRoom
 		}
 		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.Dir.Node) == id {
@@ -112,6 +112,18 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	r.store.Logger.Info("a replica starts from a snapshot of another node, because this node has missed the split",
 		"partition", p.Number, "index", first.Index)
 	return nil
+}
+
+// hasRoomForOffer reports whether the container can hold this many more bytes, and logs a refusal. The memory limit
+// does not apply, because the partition may have no other way to a majority.
+func (r *Receiver) hasRoomForOffer(p *partition.Partition, bytes int64) bool {
+	budget := r.store.Memory.Budget()
+	if !budget.Limited() || budget.Used()+bytes <= budget.Size() {
+		return true
+	}
+	r.store.Logger.Warn("a new partition does not fit into this node's container; give it more memory",
+		"partition", p.Number, "bytes", bytes)
+	return false
 }
 
 // reserve ensures that neither the split nor a leader creates the replica too. It returns false if

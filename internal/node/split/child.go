@@ -32,7 +32,7 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		vote = c.vote
 	}
 	late := false
-	creates := s.mayCreate(f.Into, id)
+	creates := !f.Restored && s.mayCreate(f.Into, id)
 	switch {
 	// A snapshot of the parent that is about to be installed would replace the log that the child needs.
 	case creates && f.Filled && parent.ReceivedUpTo() < f.First.Index:

@@ -1,0 +1,102 @@
+//go:build integration || long
+
+package node
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
+	const keys = 6000 // a quarter of them must exceed replaySkewBytes
+	value := strings.Repeat("x", 6<<10)
+	// Each function splits partition 0, and stops node i.
+	crashes := map[string]func(c *testCluster, i int, want map[string]string){
+		"the child is not saved": func(c *testCluster, i int, _ map[string]string) {
+			c.failSnapshotsOf(1)
+			c.divided(0, c.reserveSplit(0))
+			c.stop(i)
+		},
+		"only the child is saved": func(c *testCluster, i int, want map[string]string) {
+			c.failSnapshotsOf(0)
+			c.divided(0, c.reserveSplit(0))
+			parent := c.nodes[i].set.Partitions()[0]
+			suite.Eventually(c.t, "the child is saved", func() bool { return !parent.Splits.LogNeeded() })
+			c.putMany(want, "key-", 10, "new")
+			c.stop(i)
+		},
+		"a late child is saved, but not in the log": func(c *testCluster, i int, _ map[string]string) {
+			n, disk := c.nodes[i], c.disks[i]
+			left := make(chan *vfs.Mem, 1)
+			cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
+			c.hooks[i].set(func(op vfs.Op) error {
+				if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.set.Partitions()[1].Mode() == partition.ModeRaft {
+					cut()
+				}
+				return nil
+			})
+			c.split(0, 1)
+			c.disks[i] = <-left
+			c.stop(i)
+		},
+		"an empty child waits for its snapshot": func(c *testCluster, i int, want map[string]string) {
+			c.startEmptyChild(c.nodes[i], 1)
+			c.failSnapshotsOf(1)
+			c.hooks[(i+1)%3].clear()
+			c.hooks[(i+2)%3].clear()
+			c.split(0, 1)
+			for key := range want { // as in a cache, the child shrinks and the parent grows
+				if c.leader(0).set.Partition([]byte(key)).Number == 1 {
+					want[key] = "small"
+					c.put(key, "small")
+				}
+			}
+			c.putMany(want, "{b}", keys/2, value)
+			c.stop(i)
+		},
+	}
+	for name, crash := range crashes {
+		bubble.Run(t, name, func(t *testing.T) {
+			c := &testCluster{t: t, partitions: 1}
+			for range 3 {
+				c.add(wal.Always)
+			}
+			c.settled(3)
+			want := map[string]string{}
+			c.putMany(want, "key-", keys, value)
+			c.holdEverywhere(want)
+			follower := (slices.Index(c.nodes, c.leader(0)) + 1) % 3
+			before := c.nodes[follower].set.Memory.Resident()
+			crash(c, follower, want)
+
+			// Other consumers leave the tables a quarter more than they had.
+			budget := footprint.NewBudget(128 << 20)
+			others := budget.Size() - before*5/4
+			budget.AddTables(others)
+			c.opts[follower].Budget = budget
+			var excess atomic.Int64
+			c.hooks[follower].set(func(vfs.Op) error {
+				if over := budget.Used() - budget.Size(); over > 0 {
+					excess.Store(over)
+				}
+				return nil
+			})
+			c.start(follower)
+			budget.AddTables(-others)
+			if excess.Load() > 0 {
+				t.Errorf("the start exceeded its budget by %d bytes, with tables of %d", excess.Load(), before)
+			}
+			c.holdEverywhere(want)
+		})
+	}
+}
