@@ -8,5 +8,7 @@ const vitest = await startVitest('test', ['langgraph-validation.spec'], {
 const tests = vitest.state.getTestModules().flatMap((module) => [...module.children.allTests()]);
 const passed = tests.filter((test) => test.result().state === 'passed');
 console.log(`${passed.length} of ${tests.length} checks pass`);
+const failed = tests.find((test) => test.result().state === 'failed');
+equal('the first failure', failed ? `${failed.fullName}: ${failed.result().errors[0].message}` : 'none', 'none');
 equal('tests that pass', passed.length, 718);
 done();
