@@ -222,20 +222,18 @@ func (c *Client) hasOtherNode(cl *call, cn *conn) bool {
 	return r.has(to) && r.parts[to].Elsewhere(cl.allowsFollower(), cn.link.node, (*node).health)
 }
 
-// sendProbe sends a PING without waiting for the reply.
+// sendProbe sends a PING without waiting for the reply, unless the previous one is not complete yet. Only the sweeper
+// calls it.
 func (cn *conn) sendProbe() {
 	p := &cn.probe
-	cn.mu.Lock()
-	underWay := p.state == callSent || p.state == callWaiting
-	cn.mu.Unlock()
-	if underWay {
-		return
-	}
-	select { // clear the reply to the previous PING
-	case <-p.done:
-	default:
+	if cn.probing {
+		select {
+		case <-p.done:
+		default:
+			return
+		}
 	}
 	p.req.Op = wire.OpPing
 	p.dst = p.scratch[:0]
-	cn.submit(context.Background(), p)
+	cn.probing = cn.submit(context.Background(), p)
 }
