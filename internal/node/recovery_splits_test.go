@@ -49,6 +49,18 @@ func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			c.disks[i] = <-left
 			c.stop(i)
 		},
+		"a late child has started, but has no entries": func(c *testCluster, i int, want map[string]string) {
+			c.failSnapshotsOf(1) // so the child gets no majority
+			c.hooks[i].clear()
+			c.split(0, 1)
+			child := c.nodes[i].set.Partitions()[1]
+			suite.Eventually(c.t, "the child starts", func() bool { return child.Mode() == partition.ModeRaft })
+			c.putMany(want, "{b}", 10, "new")
+			c.stop(i)
+			for _, hook := range c.hooks {
+				hook.clear()
+			}
+		},
 		"an empty child waits for its snapshot": func(c *testCluster, i int, want map[string]string) {
 			c.startEmptyChild(c.nodes[i], 1)
 			c.failSnapshotsOf(1)
