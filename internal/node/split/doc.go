@@ -55,7 +55,7 @@
 //     neither writes nor accepts a snapshot, and is not removed (fork.Parent.LogNeeded).
 //   - The parent writes and sends no snapshot from the entry until the end of phase 5. So a replica that skips
 //     the entry can get the child's keys from a majority.
-//   - After the entry, only FLUSHDB and SWAPDB change a moved key in the parent's table, and this node knows the
+//   - After the entry, a moved key in the parent's table changes only by SWAPDB or a deletion, and this node knows the
 //     child by then. A read that has chosen the parent before the split checks afterwards that the parent still
 //     has its slots (ring.Keeps), so it never returns a value that the child has replaced.
 //

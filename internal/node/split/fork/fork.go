@@ -31,7 +31,9 @@ type Fork struct {
 
 // NewFork returns the fork that takes the slots of a split from the parent's table, as it is now. usage is the memory
 // of the node.
-func (p *Parent) NewFork(split command.Split, child *statemachine.Group, table *store.Table, usage *store.Memory) *Fork {
+func (p *Parent) NewFork(
+	split command.Split, child *statemachine.Group, table *store.Table, usage *store.Memory,
+) *Fork {
 	return &Fork{
 		Split: split, First: child.State(), Group: child, View: table.NewView(),
 		parent: p, table: table, generations: table.Generations(), usage: usage,
