@@ -9,11 +9,7 @@ validate({
   checkpointerName: 'RedisSaver',
   async createCheckpointer() {
     const client = await createClient({ url }).connect();
-    await client.flushAll().catch((error) => {
-      // A flush has no session (docs/protocol.md), so no server repeats it if its leader is killed.
-      if (!error.message.includes('may or may not have taken effect')) throw error;
-      return client.flushAll();
-    });
+    await client.flushAll();
     await client.quit();
     return RedisSaver.fromUrl(url);
   },
