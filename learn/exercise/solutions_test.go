@@ -151,7 +151,8 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 		{11, "memory", "for { e.Send(raft.Message{}) }", "endless loop"},
 	}
 	for _, s := range steps {
-		hangs = append(hangs, hang{s.Number, "loop", "for {}", "endless loop"})
+		// The defer prevents inlining. An inlined empty loop is reported at the line of its caller.
+		hangs = append(hangs, hang{s.Number, "loop", "defer func() {}(); for {}", "endless loop"})
 	}
 	inWholeFile := map[int]string{10: "oneLine", 11: "campaign", 12: "advanceCommit", 13: "Ready", 14: "Count"}
 	for _, h := range hangs {
