@@ -59,6 +59,7 @@ func listPartitions(cl *call, leaders []*node) {
 }
 
 // Flush deletes all entries on all nodes, or those of WithDatabase, at one moment. It needs the right to FLUSHALL.
+// It is not repeated after a lost connection to a router, or to a node older than 0.3.0.
 func (c *Client) Flush(ctx context.Context, opts ...Option) error {
 	cl := c.begin(wire.OpFlush, "")
 	defer c.release(cl)

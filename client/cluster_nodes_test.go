@@ -2,10 +2,12 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -239,6 +241,8 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		if n := <-result; n != 100 {
 			t.Errorf("Count() across a failover = %d, want 100", n)
 		}
+		_, invalid := c.Count(ctx, WithTTL(time.Second))
+		wantErr(t, invalid, ErrInvalidArgument)
 		must(t, c.Flush(ctx))
 		if n, err := c.Count(ctx); n != 0 || err != nil {
 			t.Errorf("Count() = %d, %v, want 0", n, err)
@@ -246,24 +250,43 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 	})
 }
 
-func TestFlush_IsSentOnceAndItsLostReplyIsAnUnknownOutcome(t *testing.T) {
-	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
-		flushes := 0
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
-			if r.Op == wire.OpFlush {
-				flushes++
-				fs.nc.Close()
+func TestFlush_IsRepeatedOnlyIfBothServersKnowItsSession(t *testing.T) {
+	const older = wire.FeaturePush | wire.FeatureSessions
+	const newer = older | wire.FeatureFlushSessions
+	for _, test := range []struct {
+		first, second wire.Features
+		attempts      int32
+		want          error
+	}{
+		{newer, newer, 2, nil},
+		{newer, older, 1, ErrUnknownOutcome},
+		{older, newer, 1, ErrUnknownOutcome},
+		{older, older, 1, ErrUnknownOutcome},
+	} {
+		clusterBubble(t, 1, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
+			var attempts atomic.Int32
+			fc.nodes[0].hello = func(wire.ClientHello) wire.ServerHello {
+				hello := wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
+				hello.Features = test.first
+				if attempts.Load() > 0 {
+					hello.Features = test.second
+				}
+				return hello
 			}
-			return r.Op == wire.OpFlush
-		}, nil)
-		wantErr(t, c.Flush(context.Background()), ErrUnknownOutcome)
-		fc.on(nil, nil)
-		if flushes != 1 {
-			t.Errorf("FLUSH was sent %d times, want once", flushes)
-		}
-		_, err := c.Count(context.Background(), WithTTL(time.Second))
-		wantErr(t, err, ErrInvalidArgument)
-	})
+			fc.nodes[0].dropConnections()
+			time.Sleep(time.Minute)
+			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+				lost := r.Op == wire.OpFlush && attempts.Add(1) == 1
+				if lost {
+					fc.nodes[0].dropConnections()
+				}
+				return lost
+			}, nil)
+			if err := c.Flush(t.Context()); !errors.Is(err, test.want) || attempts.Load() != test.attempts {
+				t.Errorf("Flush() = %v after %d attempts, want %+v", err, attempts.Load(), test)
+			}
+		})
+	}
 }
 
 func TestWithNode_AsksThatNode(t *testing.T) {

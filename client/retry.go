@@ -139,7 +139,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 	if cl.session != nil {
 		place = &cl.session.Session
 	}
-	permission := cl.try.Resend(cl.request(), place, cn.sessions, retry.DefaultAges(), time.Now())
+	permission := cl.try.Resend(cl.request(), place, cn.deduplicates(cl.req.Op), retry.DefaultAges(), time.Now())
 	if permission == retry.Renumber {
 		cl.clearSession()
 	}

@@ -17,10 +17,15 @@ type session struct {
 	timer *time.Timer // ends the session for new writes
 }
 
+// deduplicates reports whether the server recognizes a repeated write of this operation by its session.
+func (cn *conn) deduplicates(op wire.Op) bool {
+	return cn.sessions && (op != wire.OpFlush || cn.flushesOnce)
+}
+
 // assignSession adds a write without a session to the connection's session. It ignores all other
 // requests. Needs mu.
 func (cn *conn) assignSession(cl *call) {
-	if !cn.sessions || cl.session != nil || cl.noSession || !cl.usesSession() {
+	if !cn.deduplicates(cl.req.Op) || cl.session != nil || cl.noSession || !cl.usesSession() {
 		return
 	}
 	s := cn.session
@@ -114,7 +119,7 @@ func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
 // usesSession reports whether the call is a write that may use a session.
 func (cl *call) usesSession() bool {
 	op := cl.req.Op
-	isWriteOp := op >= 32 && op < 64 // see the table of operations in docs/protocol.md
+	isWriteOp := (op >= 32 && op < 64) || op == wire.OpFlush // see the table of operations in docs/protocol.md
 	isWriteCommand := op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0
 	return (isWriteOp || isWriteCommand) && cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly()
 }

@@ -320,7 +320,7 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 			}
 		}
 		born := time.UnixMilli(int64(binary.BigEndian.Uint64(requests[0].Session[:])))
-		if off := time.Now().Add(ahead).Sub(born); off < -time.Second || off > time.Second || len(requests) != 5 {
+		if off := time.Now().Add(ahead).Sub(born); off < -time.Second || off > time.Second || len(requests) != 6 {
 			t.Errorf("%d requests, the session's time is %v off", len(requests), off)
 		}
 	})

@@ -69,8 +69,9 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 		return e.History(r.Query, c.client)
 	}
 	db := r.Query.Database
+	session := idempotencyKeyOf(r)
 	return e.inEpoch(func(ctx context.Context, _ *request.Reply) error {
-		return e.Node.Keyspace().Flush(ctx, db)
+		return e.Node.Keyspace().Flush(ctx, db, session)
 	}), nil
 }
 
@@ -103,7 +104,7 @@ func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, err
 		}
 		return e.inEpoch(func(ctx context.Context, later *request.Reply) error {
 			later.W.OK()
-			return e.Node.Keyspace().Flush(ctx, db)
+			return e.Node.Keyspace().Flush(ctx, db, nil)
 		}), nil
 	}
 	return c.executeListing(r, out)

@@ -119,7 +119,7 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 	bubble.Test(t, func(t *testing.T) {
 		s := leaderOf(newCluster(t), 0)
 		n := s.Node
-		flush := func() bool { return n.Keyspace().Flush(t.Context(), 0) == nil }
+		flush := func() bool { return n.Keyspace().Flush(t.Context(), 0, nil) == nil }
 		suite.Eventually(t, "a flush succeeds", flush)
 
 		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(noCopies{})
@@ -129,7 +129,7 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 		before := n.Transactions().Coordinator.Stats()
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		_ = n.Keyspace().Flush(ctx, 0)
+		_ = n.Keyspace().Flush(ctx, 0, nil)
 		if n.Transactions().Coordinator.Stats() != before && !view.Overdue(false) {
 			t.Error("the flush has begun a batch before its turn")
 		}

@@ -234,7 +234,7 @@ func TestSweeper_ReleasesMemoryEvenIfNothingExpires(t *testing.T) {
 		mustPut(t, n, "key-"+string(rune('a'+i%26))+string(rune('a'+i/26)), value)
 	}
 	full := n.set.Partitions()[0].Table.Stats().Mapped
-	if err := n.Keyspace().Flush(t.Context(), database.All); err != nil {
+	if err := n.Keyspace().Flush(t.Context(), database.All, nil); err != nil {
 		t.Fatal(err)
 	}
 	sweepAll(n)

@@ -408,7 +408,7 @@ func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := n.Keyspace().Flush(ctx, database.All); err != nil || n.Keys() != 0 {
+	if err := n.Keyspace().Flush(ctx, database.All, nil); err != nil || n.Keys() != 0 {
 		t.Errorf("after the load: %v, %d keys", err, n.Keys())
 	}
 	closeNode(t, n)

@@ -88,7 +88,7 @@ func TestLifecycle_ClosedNodeAcceptsNothing(t *testing.T) {
 		if _, err := submit(n, "key", "value"); !errors.Is(err, wal.ErrClosed) {
 			t.Errorf("a write: %v", err)
 		}
-		if err := n.Keyspace().Flush(t.Context(), database.All); !errors.Is(err, wal.ErrClosed) {
+		if err := n.Keyspace().Flush(t.Context(), database.All, nil); !errors.Is(err, wal.ErrClosed) {
 			t.Errorf("flush: %v", err)
 		}
 		if err := n.Load(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {

@@ -374,7 +374,7 @@ func TestFlushAll_RemovesTheKeysOfAllNodes(t *testing.T) {
 				c.put(key, "value")
 				gone[key] = ""
 			}
-			if err := c.nodes[round].Keyspace().Flush(t.Context(), database.All); err != nil {
+			if err := c.nodes[round].Keyspace().Flush(t.Context(), database.All, nil); err != nil {
 				t.Fatalf("node %d: %v", round, err)
 			}
 			for key := range gone {

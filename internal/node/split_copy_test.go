@@ -272,9 +272,9 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		maps.Copy(swapped, want)
 		expect("after SWAPDB", swapped)
 
-		suite.Eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Keyspace().Flush(t.Context(), 1) == nil })
+		suite.Eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Keyspace().Flush(t.Context(), 1, nil) == nil })
 		expect("after FLUSHDB", want)
-		suite.Eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Keyspace().Flush(t.Context(), database.All) == nil })
+		suite.Eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Keyspace().Flush(t.Context(), database.All, nil) == nil })
 		clear(want)
 		c.putMany(want, "last-", 30, "last")
 		expect("after FLUSHALL", want)

@@ -221,7 +221,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 		parent := c.partitionOf("key")
 		c.split(parent, into)
 		c.divided(parent, into)
-		if err := c.nodes[0].Keyspace().Flush(t.Context(), database.All); err != nil {
+		if err := c.nodes[0].Keyspace().Flush(t.Context(), database.All, nil); err != nil {
 			t.Error(err)
 		}
 		if got := c.get("key"); got != "" {

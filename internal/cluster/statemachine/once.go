@@ -68,7 +68,8 @@ func checkedByLock(entry []byte) bool {
 		return true
 	}
 	_, _, swaps := command.Swaps(entry)
-	return swaps && command.HasSessions(entry)
+	_, flushes := command.Flushes(entry)
+	return (swaps || flushes) && command.HasSessions(entry)
 }
 
 // executes reports whether begin would execute a write.

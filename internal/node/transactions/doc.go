@@ -13,7 +13,7 @@
 // A Keyspace executes FLUSHALL, FLUSHDB and SWAPDB. A single node needs no Manager for that:
 //
 //	keyspace := &transactions.Keyspace{Partitions: set, Cluster: manager, Rand: rand.Reader}
-//	err := keyspace.Flush(ctx, database.All)
+//	err := keyspace.Flush(ctx, database.All, nil)
 //
 // # Invariants
 //

@@ -37,9 +37,10 @@ func (c *databaseChange) appendOp(entry []byte) []byte {
 // errExpiredSession refuses a write that may be a retry. Never change it.
 var errExpiredSession = wire.NewError(wire.SessionExpired, "the session is too old to recognize a retry")
 
-// Flush deletes the keys of one database, or of all (database.All).
-func (k *Keyspace) Flush(ctx context.Context, db int) error {
-	return k.change(ctx, databaseChange{A: db}, nil)
+// Flush deletes the keys of one database, or of all (database.All). If by is not nil, the first partition stores the
+// result for that session, so that a retry does not delete newer keys.
+func (k *Keyspace) Flush(ctx context.Context, db int, by *command.Session) error {
+	return k.change(ctx, databaseChange{A: db}, by)
 }
 
 // SwapDatabases exchanges the keys of two databases. If by is not nil, the first partition stores the result for

@@ -45,6 +45,8 @@ const (
 	FeatureReplyLimit Features = 1 << 4
 	// FeatureHandover: the server knows FlagHandover.
 	FeatureHandover Features = 1 << 5
+	// FeatureFlushSessions: FLUSH may have a session, too. Other servers ignore it, and would flush again.
+	FeatureFlushSessions Features = 1 << 6
 )
 
 // ClientHello is the first message of a client.

@@ -16,6 +16,7 @@ import (
 // in a COMMAND.
 type Broadcaster interface {
 	IsBroadcast(spec *command.Spec) bool
+	IsIdempotent(spec *command.Spec) bool
 	// Broadcast executes a command on this node, or on all nodes and routers.
 	Broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool)
 	// AnswerRouter answers the operation ROUTER on a connection. It waits for a command for that router.

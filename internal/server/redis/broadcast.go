@@ -37,6 +37,8 @@ type broadcastCommand struct {
 	// anyPort is set for commands that are broadcast from a Redis Cluster port, too. For the others, clients
 	// of Redis Cluster ask each node themselves.
 	anyPort bool
+	// idempotent is set if running the command twice does no harm. untilDown implies it.
+	idempotent bool
 	// oneClient is set if the command concerns a single client, and so need not go on if this process has it.
 	oneClient bool
 	// lists is set if the reply is a list of channels, of which a user sees only its own.
@@ -61,6 +63,9 @@ const (
 
 // broadcastCommands returns the commands by their full names.
 func broadcastCommands() map[string]*broadcastCommand {
+	findScripts := &broadcastCommand{
+		here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true, idempotent: true,
+	}
 	return map[string]*broadcastCommand{
 		"client|list":          {here: listClients, join: proxy.Concat, reach: untilDown},
 		"client|unblock":       {here: unblockClient, join: proxy.Sum, oneClient: true},
@@ -69,12 +74,12 @@ func broadcastCommands() map[string]*broadcastCommand {
 		"client|unpause":       {here: unpauseClients, join: proxy.AnyOK, reach: evenIfDown},
 		"script|kill":          {here: killScript(false), join: proxy.Killed, reach: nodesOnly, anyPort: true},
 		"function|kill":        {here: killScript(true), join: proxy.Killed, reach: nodesOnly, anyPort: true},
-		"script|load":          {here: loadScript, everywhere: loadEverywhere, anyPort: true},
+		"script|load":          {here: loadScript, everywhere: loadEverywhere, anyPort: true, idempotent: true},
 		"script|flush":         {here: flushScripts, everywhere: flushEverywhere, anyPort: true},
-		"script|exists":        {here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true},
-		"script|show":          {here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true},
+		"script|exists":        findScripts,
+		"script|show":          findScripts,
 		"config|set":           {here: setHere, everywhere: setEverywhere, reach: nodesOnly},
-		"config|get":           {here: getHere, everywhere: getWithNodes, reach: nodesOnly},
+		"config|get":           {here: getHere, everywhere: getWithNodes, reach: nodesOnly, idempotent: true},
 		"config|rewrite":       {here: rewriteHere, join: proxy.AnyOK, reach: nodesOnly | evenIfDown},
 		"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true, reach: untilDown},
 		"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true, reach: untilDown},

@@ -69,3 +69,10 @@ func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Comma
 
 // IsBroadcast reports whether Broadcast can execute a command.
 func (s *Service) IsBroadcast(spec *command.Spec) bool { return s.broadcasts[spec.FullName()] != nil }
+
+// IsIdempotent reports whether a command of Broadcast may run again after a lost reply. CLIENT KILL, for example,
+// would also hit the clients that have reconnected since.
+func (s *Service) IsIdempotent(spec *command.Spec) bool {
+	c := s.broadcasts[spec.FullName()]
+	return c != nil && (c.idempotent || c.reach&untilDown != 0)
+}

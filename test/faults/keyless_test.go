@@ -1,0 +1,113 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"encoding/binary"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	router := startRouter(t, c)
+	if err := c.WaitSettled(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	leader, err := c.Leader(within(t), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	commands := []string{"FLUSHALL", "FLUSHDB", "SWAPDB 1 2", "SCRIPT LOAD return"}
+	var clients []*resptest.Client
+	for range commands {
+		clients = append(clients, resptest.Dial(t, router.Addr(), "FLUSHDB"))
+	}
+	// The pause lets the commands reach the leader's socket, and stay unanswered.
+	if err := leader.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	for i, command := range commands {
+		clients[i].Timeout = 2 * waitLimit
+		clients[i].Send(command)
+	}
+	elapse(t, 200*time.Millisecond)
+	leader.Kill()
+	for i, command := range commands {
+		if reply := clients[i].Receive(); resptest.Lost(reply) || reply[0] == '-' {
+			t.Errorf("%s returned %q", command, reply)
+		}
+	}
+}
+
+func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Partitions: 4, Standalone: nodes == 1})
+			db := c.Client(t)
+			request := wire.Request{Op: wire.OpFlush, Flags: wire.FlagSession, Sequence: 1}
+			binary.BigEndian.PutUint64(request.Session[:], uint64(time.Now().UnixMilli()))
+			flush := func(at *clustertest.Node, wantKeys int64) {
+				t.Helper()
+				ctx := within(t)
+				err := clustertest.Poll(ctx, func() error {
+					reply, err := at.Ask(ctx, request)
+					if err != nil {
+						return err
+					}
+					return reply.Err()
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if keys, err := db.Count(ctx); err != nil || keys != wantKeys {
+					t.Fatalf("after the flush at %s, Count() = %d, %v, want %d", at, keys, err, wantKeys)
+				}
+			}
+			first := c.Nodes()[0]
+			mustPut(t, db, "old", "value")
+			flush(first, 0)
+			const newer = 20 // enough for all partitions
+			for i := range newer {
+				mustPut(t, db, fmt.Sprint("key-", i), "value")
+			}
+			flush(c.Nodes()[nodes-1], newer)
+			first.Kill()
+			if err := first.Start(within(t)); err != nil {
+				t.Fatal(err)
+			}
+			flush(first, newer)
+			request.Sequence++
+			flush(first, 0)
+		})
+	}
+}
+
+func TestBroadcast_RetryRunsOnlyIfHarmless(t *testing.T) {
+	t.Parallel()
+	node := clustertest.Start(t, clustertest.Options{Nodes: 1}).Nodes()[0]
+	for _, test := range []struct {
+		args [][]byte
+		want wire.Status
+	}{
+		{resp.Args("script", "load", "return"), wire.OK},
+		{resp.Args("script", "exists", "abc"), wire.OK},
+		{resp.Args("pubsub", "numpat"), wire.OK},
+		{resp.Args("script", "flush"), wire.Unsupported},
+		{resp.Args("client", "kill", "type", "pubsub"), wire.Unsupported},
+	} {
+		retry := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandToAll | wire.CommandRetry}
+		retry.Body = wire.AppendCommand(nil, 2, test.args)
+		if reply, err := node.Ask(within(t), retry); err != nil || reply.Status != test.want {
+			t.Errorf("a retry of %s got %s, %v, want %s", test.args, reply.Status, err, test.want)
+		}
+	}
+}
