@@ -208,6 +208,6 @@ func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
 	binary.BigEndian.PutUint64(session.ID[:], uint64(set.Now()))
 	expect("swap", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
 	expect("retry", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
-	expect("flush of the other database", k.Flush(t.Context(), 0), [2]int{0, keys})
-	expect("flush of all", k.Flush(t.Context(), database.All), [2]int{})
+	expect("flush of the other database", k.Flush(t.Context(), 0, nil), [2]int{0, keys})
+	expect("flush of all", k.Flush(t.Context(), database.All, nil), [2]int{})
 }
