@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/datadriven"
@@ -17,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
@@ -155,20 +157,26 @@ func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
 }
 
 func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
-	h := harness.New(t, harness.Options{})
-	c := h.Connect()
-	c.Do("SCRIPT", "LOAD", writeThen)
-	for range 5 {
-		c.Do("EVAL", writeThen, "0", "150000")
-	}
-	// The attempts were runs 1, 2 and 5. The last one is followed by four jobs.
-	before := h.Engine.UndoneAttempts()
-	for range 100 {
-		c.Do("EVAL", writeThen, "0", "1")
-	}
-	if jobs := h.Engine.UndoneAttempts() - before; jobs < 4 || jobs > 50 {
-		t.Errorf("%d of 100 short runs were jobs", jobs)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		h := harness.New(t, harness.Options{})
+		c := h.Connect()
+		c.Do("SCRIPT", "LOAD", writeThen)
+		countTo := func(n int) {
+			synctest.Wait() // an attempt that meets the lock of another goroutine does not count as wasted
+			c.Do("EVAL", writeThen, 0, n)
+		}
+		for range 5 {
+			countTo(150_000)
+		}
+		// The attempts were runs 1, 2 and 5. The last one is followed by four jobs.
+		before := h.Engine.UndoneAttempts()
+		for range 100 {
+			countTo(1)
+		}
+		if jobs := h.Engine.UndoneAttempts() - before; jobs != 4 {
+			t.Errorf("%d of 100 short runs were jobs, want 4", jobs)
+		}
+	})
 }
 
 // A restart checks the session of an entry at the entry's time. The attempt must not use the older time of
