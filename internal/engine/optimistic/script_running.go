@@ -75,6 +75,9 @@ func (s *Scripts) begin(run *scriptRun) {
 	run.Control = script.Control{}
 	run.Since = time.Now()
 	busyAfter := time.Duration(s.runner.Live.Current().BusyAfter) * time.Millisecond
+	// The alarm is set under the lock, so that Kill finds every script that has made the node busy.
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	run.armed = busyAfter > 0
 	switch {
 	case run.armed && run.alarm == nil:
@@ -82,8 +85,6 @@ func (s *Scripts) begin(run *scriptRun) {
 	case run.armed:
 		run.alarm.Reset(busyAfter)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	run.number++
 	s.running = append(s.running, run)
 	if s.stopped {
