@@ -61,7 +61,7 @@ func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
 }
 
 func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
-	const slow = "for i = 1, 3e6 do end return 1" // a short script needs no slot
+	const loop = "for i = 1, tonumber(ARGV[1]) do end return 1"
 	for name, test := range map[string]struct {
 		keys    []string
 		endless int
@@ -81,12 +81,15 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 			h.Engine.SetTimeouts(10*time.Millisecond, 0)
 
 			// An endless script takes its slot only when it has run for a while. Until then, this one may get it.
+			// A short script needs no slot, so the loop grows until it is slow on this machine.
 			c := h.Connect()
+			iterations := 10_000
 			suite.Eventually(t, "the end of an endless script", func() bool {
-				c.Do("EVAL", slow, len(test.keys), test.keys)
+				iterations *= 2
+				c.Do("EVAL", loop, len(test.keys), test.keys, iterations)
 				return len(ended) > 0
 			})
-			c.Want(1, "EVAL", slow, len(test.keys), test.keys)
+			c.Want(1, "EVAL", loop, len(test.keys), test.keys, iterations)
 			resptest.Check(t, <-ended, resptest.Contains("the script or transaction was ended without a write, "+
 				"because it ran for too long while other requests waited for it"))
 		})
