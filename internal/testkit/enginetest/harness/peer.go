@@ -141,7 +141,8 @@ func (p *Peer) BeginRead(
 ) (partition.ReadGrant, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.Quiet && w != nil {
+	// The search service reads without a waiter at any time, also while a test sets Quiet.
+	if w != nil && !p.Quiet {
 		p.asked = append(p.asked, ReadBarrier{Partition: q.Number, Level: level, Arg: arg})
 	}
 	err := p.LeaderErrors[q.Number]
