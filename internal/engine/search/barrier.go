@@ -26,6 +26,12 @@ type barrier struct {
 	mayOvertake bool
 }
 
+// covers reports whether the search reads a partition on this node.
+func (b *barrier) covers(number int) bool {
+	_, isCovered := b.times[number]
+	return isCovered
+}
+
 // readWaiter is a partition.ReadWaiter for several partitions. Its capacity is their number.
 type readWaiter chan error
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 type build struct {
 	buildingSince time.Time // zero: the scans have ended, and the index has caught up
 	advancedAt    time.Time // of a scan
+	// isPartial is set if the build only adds replicas to a complete index, which still answers for the others.
+	isPartial bool
 	// isEstablished is set once the index has been complete. Then it is never freed for lack of memory.
 	isEstablished bool
 	probationEnd  time.Time // the index is not established before this
@@ -47,6 +50,8 @@ type indexStatus struct {
 	build
 	followed int // replicas
 	isSparse bool
+	// searchable has the partitions for which the index answers during a partial build.
+	searchable []int
 }
 
 const (
@@ -67,10 +72,24 @@ const (
 
 func (b *build) isBuilding() bool { return !b.buildingSince.IsZero() }
 
-func (b *build) startBuild() {
-	if !b.isBuilding() {
-		b.buildingSince = time.Now()
+// startBuild starts a build, or adds to the current one, which stays partial only if the addition is.
+func (b *build) startBuild(isPartial bool) {
+	if b.isBuilding() {
+		b.isPartial = b.isPartial && isPartial
+		return
 	}
+	b.buildingSince = time.Now()
+	b.isPartial = isPartial
+}
+
+// canSearch reports whether a partial build leaves all partitions of a barrier searchable.
+func (s *indexStatus) canSearch(b *barrier) bool {
+	for number := range b.times {
+		if !slices.Contains(s.searchable, number) {
+			return false
+		}
+	}
+	return s.isPartial
 }
 
 // state returns a value of wire.NodeStatus.Indexes.
@@ -88,7 +107,7 @@ func (s *indexStatus) state() string {
 // declines reports whether a search should not wait for the index, because another one may answer sooner.
 func (x *localIndex) declines(ctx context.Context, b *barrier) bool {
 	status := x.status.Load()
-	if b.awaitsBuild || status.Failed || !status.isBuilding() {
+	if b.awaitsBuild || status.Failed || !status.isBuilding() || status.canSearch(b) {
 		return false
 	}
 	deadline, hasDeadline := ctx.Deadline()
@@ -260,6 +279,13 @@ func (x *localIndex) publish() {
 	status.Progress = x.progress()
 	x.updateBuild(status.Backlog)
 	status.build = x.build
+	if x.isPartial && !status.Failed {
+		for _, r := range x.replicas {
+			if r.isScanned.Load() {
+				status.searchable = append(status.searchable, r.Number)
+			}
+		}
+	}
 
 	x.data.Memory.AddIndexBytes(status.Bytes - x.status.Swap(status).Bytes)
 	if status.Failed {
@@ -284,9 +310,10 @@ func (x *localIndex) updateBuild(backlog int64) {
 	}
 	switch {
 	case x.failure != nil, isStarting && backlog > keysPerStep:
-		x.startBuild()
-	case !x.isBehind(false):
+		x.startBuild(false)
+	case !x.isBehind(nil):
 		x.buildingSince = time.Time{}
+		x.isPartial = false
 		if !isStarting && time.Now().After(x.probationEnd) {
 			x.isEstablished = true
 		}

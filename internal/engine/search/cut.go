@@ -132,7 +132,7 @@ func (r *round) useOwnTrackers(derive func(*store.Tracker, func([]byte) bool) *s
 	own.replicas = nil
 	for _, shared := range x.replicas {
 		fork := &replica{Partition: shared.Partition, grant: shared.grant, now: shared.now}
-		if _, isSearched := r.barrier.times[shared.Number]; isSearched {
+		if r.barrier.covers(shared.Number) {
 			fork.tracker = derive(shared.tracker, func(stored []byte) bool { return x.covers(fork, stored) })
 		}
 		own.replicas = append(own.replicas, fork)

@@ -150,23 +150,35 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	if x.seeksAddedText() {
 		x.seekAddedText()
 	}
-	if x.isBehind(false) {
-		return x.catchUpSome(false) == nil // otherwise the service wakes it for another try
+	if x.isBehind(nil) {
+		return x.catchUpSome(nil) == nil // otherwise the service wakes it for another try
 	}
 	x.obstacle = nil
 	return x.index.Maintain(vectorsPerStep) || x.seeksAddedText()
 }
 
 // hasOwnWork reports whether maintain has work that no search does. A steady stream of searches must not prevent it.
-func (x *localIndex) hasOwnWork() bool { return x.index.Unlinked() > 0 || x.seeksAddedText() }
+func (x *localIndex) hasOwnWork() bool {
+	return x.index.Unlinked() > 0 || x.seeksAddedText() || x.isPartial
+}
 
 func (r *replica) hasChanged() bool { return r.tracker != nil && r.tracker.Pending() > 0 }
-func (r *replica) isScanning() bool { return r.scanning }
 
-// isBehind reports whether catchUpSome has work. With keysOnly, postponed documents do not count.
-func (x *localIndex) isBehind(keysOnly bool) bool {
+// nextScan returns a replica whose scan must end before the search with a barrier, or nil. If b is nil, all count.
+func (x *localIndex) nextScan(b *barrier) *replica {
+	for _, r := range x.replicas {
+		if r.scanning && (b == nil || !x.isPartial || b.covers(r.Number)) {
+			return r
+		}
+	}
+	return nil
+}
+
+// isBehind reports whether catchUpSome has work. With b.keysOnly, postponed documents do not count.
+func (x *localIndex) isBehind(b *barrier) bool {
+	keysOnly := b != nil && b.keysOnly
 	waitsForMemory := x.postponed.Len() > 0 && !keysOnly
-	return len(x.backlog) > 0 || waitsForMemory || slices.ContainsFunc(x.replicas, (*replica).isScanning)
+	return len(x.backlog) > 0 || waitsForMemory || x.nextScan(b) != nil
 }
 
 // takeChanges refills an empty backlog, with cuts that no query can use. They need not be one moment, because a key
@@ -210,9 +222,10 @@ func (x *tables) cutTrackers() (keys []string) {
 }
 
 // catchUpSome takes one step with the backlog, and one with a scan or with the postponed documents. It fails if only
-// documents are left for which the node has no memory. With keysOnly, the scan continues without memory, and
-// postpones each document that it finds.
-func (x *localIndex) catchUpSome(keysOnly bool) error {
+// documents are left for which the node has no memory. b is nil for background work. With b.keysOnly, the scan
+// continues without memory, and postpones each document that it finds.
+func (x *localIndex) catchUpSome(b *barrier) error {
+	keysOnly := b != nil && b.keysOnly
 	x.obstacle = nil
 	if x.mustQueue() && !keysOnly {
 		x.advancedAt = time.Now()
@@ -228,10 +241,10 @@ func (x *localIndex) catchUpSome(keysOnly bool) error {
 	before := x.index.Bytes()
 	x.refreshBelowLimit(changed)
 	x.bytesFromWrites += x.index.Bytes() - before
-	scanning := slices.IndexFunc(x.replicas, (*replica).isScanning)
+	scanning := x.nextScan(b)
 	switch {
-	case scanning >= 0 && (keysOnly || x.postponed.Len() == 0):
-		x.refreshBelowLimit(x.scanSome(x.replicas[scanning]))
+	case scanning != nil && (keysOnly || x.postponed.Len() == 0):
+		x.refreshBelowLimit(x.scanSome(scanning))
 	case left > 0: // the deletions in the backlog may free memory
 	case !x.refreshPostponed() && len(changed) == 0 && !keysOnly:
 		x.lackMemory()
@@ -353,7 +366,7 @@ func (x *tables) followsAll(b *barrier) bool {
 // matches reports whether a search can use the last cut. It can if the cut started after the search's
 // barrier, or if no document has changed since.
 func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
-	if !x.pinned || x.isBehind(b.keysOnly) || !x.followsAll(b) {
+	if !x.pinned || x.isBehind(b) || !x.followsAll(b) {
 		return false
 	}
 	isOlder := x.cuts.Load() == earlierCuts
@@ -391,7 +404,7 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	if !x.followsAll(b) {
 		return errRetry
 	}
-	if x.isBehind(b.keysOnly) {
+	if x.isBehind(b) {
 		x.takeChanges()
 	} else {
 		x.cut()
@@ -399,7 +412,7 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 			x.expire(x.replicas[number], now)
 		}
 	}
-	return x.catchUpSome(b.keysOnly)
+	return x.catchUpSome(b)
 }
 
 // expire advances the time of a partition, and adds the documents that this changes to the backlog.

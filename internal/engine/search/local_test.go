@@ -393,3 +393,39 @@ func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 		}
 	})
 }
+
+func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		x := f.index
+		slots := x.data.Slots.Load()
+		arriving := slots.Of([]byte("doc:a"))
+		if slots.Of([]byte("doc:b")) == arriving {
+			f.Fatal("the test needs two partitions")
+		}
+		f.write("HSET doc:a n 1")
+		f.write("HSET doc:b n 2")
+		f.expect("doc:a=1 doc:b=2")
+		all := f.startRound()
+		others := f.startRound()
+		delete(others.barrier.times, arriving)
+		synctest.Wait() // from here on no time passes, so the index does no background work
+
+		x.index.Delete("doc:a")
+		x.attach(x.replicas[arriving])
+		x.buildingSince = time.Now().Add(-time.Second)
+		x.publish()
+		nothing := func() error { return nil }
+		if err := others.atCut(f.Context(), nothing); err != nil {
+			f.Errorf("a search of the other partitions fails: %v", err)
+		}
+		if err := all.atCut(f.Context(), nothing); !isUnfinished(err) {
+			f.Errorf("a search of all partitions returns %v, want INDEXING", err)
+		}
+		for x.maintain(f.Context()) {
+		}
+		if x.pinned {
+			f.Error("searches of the new replica may use a cut that is older than its scan")
+		}
+		f.expect("doc:a=1 doc:b=2")
+	})
+}

@@ -88,8 +88,7 @@ func (r *round) start(slots *ring.Table) (err error) {
 
 // hasDefinitions reports whether the barrier covers the partition with the definitions.
 func (r *round) hasDefinitions() bool {
-	_, isHere := r.barrier.times[partitionOfDefinitions(r.barrier.slots)]
-	return isHere
+	return r.barrier.covers(partitionOfDefinitions(r.barrier.slots))
 }
 
 // parse sets the request, if the action needs one.

@@ -28,7 +28,8 @@ import (
 //	exchange.Search        request   id, timeout in ns, question, and perhaps the cluster's statistics
 //	                       answer    the current positions of the partitions, outcome, and its body
 
-// The outcomes of an exchange.Search.
+// The outcomes of an exchange.Search. From cluster version 3, the refusal INDEXING ends with the numbers of the
+// partitions that the node can still search.
 const (
 	outcomeAnswer   = iota // the body depends on the action
 	outcomeConflict        // errConflict
@@ -137,7 +138,12 @@ func (r *round) receive(call *exchange.Call, from share) error {
 	if code == "LOADING" { // from a node of 0.2.0
 		code = codeIndexing
 	}
-	return r.routes.check(from.node, resp.NewError(code, string(in.Bytes())))
+	refusal := resp.NewError(code, string(in.Bytes()))
+	var searchable []int
+	for in.More() {
+		searchable = append(searchable, in.Int())
+	}
+	return r.routes.check(from.node, refusal, searchable)
 }
 
 // questionID identifies a question of another node.
@@ -207,6 +213,11 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 		out.Int(outcomeRefusal)
 		out.String(refusal.Code)
 		out.String(refusal.Text)
+		if isUnfinished(err) && s.data.ClusterVersion.Current() >= clusterversion.V3 {
+			for _, number := range r.index.status.Load().searchable {
+				out.Int(number)
+			}
+		}
 	default:
 		out.Int(outcomeRetry)
 	}

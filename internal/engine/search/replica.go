@@ -104,7 +104,8 @@ func (x *localIndex) attach(old *replica) {
 		return
 	}
 	// A scan cannot find the documents that are gone.
-	for _, key := range x.index.Keys(func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number }) {
+	known := x.index.Keys(func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number })
+	for _, key := range known {
 		x.backlog = append(x.backlog, string(x.storedKey(key)))
 	}
 	if r.absent {
@@ -114,7 +115,8 @@ func (x *localIndex) attach(old *replica) {
 	r.tracker = r.Table.Track(x.trackOptions(r))
 	r.mark.CompareAndSwap(0, r.Raft().Visible()) // the scan may find any transaction so far
 	r.scanning = true
-	x.startBuild()
+	// Every search waits for the backlog. So if the known documents must be read again, all partitions are affected.
+	x.startBuild(x.isEstablished && len(known) == 0)
 }
 
 func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
@@ -180,6 +182,7 @@ func (x *localIndex) scanSome(r *replica) (keys []string) {
 			keys = append(keys, string(e.Key))
 		}
 	})
+	x.pinned = false // the scan misses the documents that were deleted since the last cut
 	x.advancedAt = time.Now()
 	r.scanning = r.cursor != 0 || prolongScan(x.buildingSince)
 	r.isScanned.Store(!r.scanning)

@@ -239,7 +239,7 @@ func (r *round) askAll() (err error) {
 	if len(r.noted) > 0 {
 		var body []byte
 		body, err = r.answer()
-		err = r.routes.check(r.self(), err)
+		err = r.routes.check(r.self(), err, r.index.status.Load().searchable)
 		if body != nil && err == nil {
 			err = r.collect(body)
 		}

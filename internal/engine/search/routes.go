@@ -9,9 +9,10 @@ import (
 
 // routes is what the earlier rounds of a search have learned about the nodes.
 type routes struct {
-	retries  int           // rounds that have ended with errRetry
-	declined []ring.NodeID // their index is not complete
-	refusal  error         // why; out of memory only if that holds for all of them
+	retries int // rounds that have ended with errRetry
+	// declined has the nodes whose index is not complete, each with the partitions that it can still search.
+	declined map[ring.NodeID][]int
+	refusal  error // why; out of memory only if that holds for all of them
 }
 
 // share is the part of a round for another node.
@@ -21,16 +22,29 @@ type share struct {
 	noted    []position
 }
 
-// check returns the result of a node. If its index is not complete, later rounds avoid the node.
-func (t *routes) check(node ring.NodeID, err error) error {
+// check returns the result of a node. If its index is not complete, later rounds ask it only for the partitions
+// in searchable.
+func (t *routes) check(node ring.NodeID, err error, searchable []int) error {
 	if !isDeclined(err) {
 		return err
 	}
 	if len(t.declined) == 0 || isUnfinished(err) {
 		t.refusal = err
 	}
-	t.declined = append(t.declined, node)
+	if _, isRepeated := t.declined[node]; isRepeated {
+		searchable = nil // or the search could ask the same node forever
+	}
+	if t.declined == nil {
+		t.declined = map[ring.NodeID][]int{}
+	}
+	t.declined[node] = searchable
 	return errDeclined
+}
+
+// hasDeclined reports whether a node is known to be unable to search a partition.
+func (t *routes) hasDeclined(node ring.NodeID, number int) bool {
+	searchable, isIncomplete := t.declined[node]
+	return isIncomplete && !slices.Contains(searchable, number)
 }
 
 // self returns this node, or zero if it is standalone.
@@ -69,7 +83,7 @@ func (r *round) notePositions(slots *ring.Table) error {
 
 // chooseNode prefers this node, then the leader, and then the other voters in turn. The leader may be unknown (zero).
 func (r *round) chooseNode(p *partition.Partition, self ring.NodeID) (node ring.NodeID, found bool) {
-	hasDeclined := func(node ring.NodeID) bool { return slices.Contains(r.routes.declined, node) }
+	hasDeclined := func(node ring.NodeID) bool { return r.routes.hasDeclined(node, p.Number) }
 	if !r.data.Clustered {
 		return self, !hasDeclined(self)
 	}
