@@ -98,6 +98,10 @@ func TestSplit_DelaysNoRequestForLong(t *testing.T) {
 	passUntil(t, suite.Size(2, 20), flags, "split")
 }
 
+func TestSearch_StaysUpWhileAllNodesScanNewReplicas(t *testing.T) {
+	passUntil(t, 3, "-nodes 4 -partitions 5 -faults none -features search-restart -safety-ms 100", "drain")
+}
+
 func TestSeeds_PassWithBackups(t *testing.T) {
 	pass(t, suite.Size(1, 2), "-features backups,queues,streams")
 }

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/search"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// searchRestart restarts each node as soon as the last one is ready, and then splits a partition. Building an index
-// takes longer than the timeout of a search, and still every node with its data must answer every search.
+// searchRestart restarts each node as soon as the last one is ready, then splits a partition and drains a node.
+// Building an index takes longer than the timeout of a search, and still every node with its data must answer every
+// search.
 func (d drill) searchRestart() error {
 	admin := d.clientOf(d.leader, "owner of the index")
 	defer admin.redis.close()
@@ -48,7 +50,20 @@ func (d drill) searchRestart() error {
 	}
 	d.operator.splitFirst()
 	time.Sleep(search.SimBuildTime) // a scan of the new partition would fail a search by then
-	return nil
+	return d.drainForOneBuild()
+}
+
+// drainForOneBuild makes several nodes scan a new replica at the same time, if the cluster has a node to spare.
+func (d drill) drainForOneBuild() error {
+	if len(d.present()) <= len(d.placed.Partitions[0].Voters) {
+		return nil
+	}
+	time.Sleep(search.SimBuildTime) // the replicas that have moved after the split are scanned
+	if err := d.operator.ask(wire.AdminRequest{Op: wire.AdminDrain, Node: d.leader.id}); err != nil {
+		return err
+	}
+	time.Sleep(search.SimBuildTime)
+	return d.operator.ask(wire.AdminRequest{Op: wire.AdminUndrain, Node: d.leader.id})
 }
 
 // checkSearches sends searches to one machine until ctx ends. Only the stop of that machine may fail one.
@@ -64,7 +79,7 @@ func (d drill) checkSearches(ctx context.Context, m *machine) {
 		cancel()
 		u.redis.close()
 		if process.ready && r.Got != "[2 drilled:1 drilled:2]" {
-			d.fail("during a rolling restart, node %d answers a search with %s%s", m.number, r.Got, r.Error)
+			d.fail("during restarts and moves, node %d answers a search with %s%s", m.number, r.Got, r.Error)
 			return
 		}
 	}
