@@ -107,8 +107,11 @@ func (s *indexStatus) state() string {
 // declines reports whether a search should not wait for the index, because another one may answer sooner.
 func (x *localIndex) declines(ctx context.Context, b *barrier) bool {
 	status := x.status.Load()
-	if b.awaitsBuild || status.Failed || !status.isBuilding() || status.canSearch(b) {
+	if b.awaitsBuild || status.Failed || !status.isBuilding() {
 		return false
+	}
+	if status.canSearch(b) {
+		return x.hasSlowReader() // searches that overtook it could hold up the scan forever
 	}
 	deadline, hasDeadline := ctx.Deadline()
 	isUrgent := hasDeadline && time.Until(deadline) < 10*shortBuild

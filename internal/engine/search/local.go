@@ -131,12 +131,15 @@ func (x *localIndex) run(ctx context.Context) {
 // maintain does one step of background work, and reports whether more is left. Linking vectors has the lowest
 // priority, because it only makes searches faster.
 func (x *localIndex) maintain(ctx context.Context) (more bool) {
+	started := time.Now()
 	if ctx.Err() != nil || !x.takeTurn(ctx) {
 		return false
 	}
 	defer x.endTurn()
-	// Searches catch up by themselves, so it is not worth holding them up while a slow query ends.
-	if !x.lock(ctx, func() bool { return !x.hasOwnWork() || x.hasSlowReader() }) {
+	// Searches catch up by themselves, so it is not worth holding them up while a slow query ends. But they do
+	// not advance a partial build.
+	givesUp := func() bool { return !x.isPartial && (!x.hasOwnWork() || x.hasSlowReader()) }
+	if !x.lock(ctx, givesUp) {
 		timeutil.Signal(x.wake)
 		return false
 	}
@@ -149,6 +152,13 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	x.takeChanges()
 	if x.seeksAddedText() {
 		x.seekAddedText()
+	}
+	// A partial build gets as much time as it has waited, because one step after each query would be too slow.
+	end := time.Now().Add(min(time.Since(started), shortBuild))
+	for x.isPartial && x.nextScan(nil) != nil && time.Now().Before(end) {
+		if x.catchUpSome(nil) != nil {
+			return false
+		}
 	}
 	if x.isBehind(nil) {
 		return x.catchUpSome(nil) == nil // otherwise the service wakes it for another try

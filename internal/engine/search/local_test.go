@@ -7,10 +7,12 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -394,6 +396,57 @@ func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 	})
 }
 
+// startPartialBuild makes the index treat a replica as if it had arrived a second ago.
+func (f fixture) startPartialBuild(number int) {
+	x := f.index
+	x.takeTurn(f.Context())
+	defer x.endTurn()
+	for _, key := range x.index.Keys(func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == number }) {
+		x.index.Delete(key)
+	}
+	x.attach(x.replicas[number])
+	x.buildingSince = time.Now().Add(-time.Second)
+	x.publish()
+}
+
+func TestBuild_OfANewReplicaEndsDespiteSlowQueries(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		x := f.index
+		arriving := x.data.Slots.Load().Of([]byte("doc:{a}"))
+		for i := range 10 * keysPerStep {
+			x.used.Store(true) // the index has no definition, so it is kept only while it is in use
+			f.write("HSET doc:{a}%d n 1", i)
+		}
+		if err := f.query(f.Context(), func(func() string) {}); err != nil {
+			f.Fatal(err)
+		}
+		slowQuery := func() {
+			r := f.startRound()
+			delete(r.barrier.times, arriving)
+			r.barrier.mayOvertake = true
+			_ = r.atCut(f.Context(), func() error { // it may be declined
+				timeutil.Signal(x.wake)
+				time.Sleep(verySlowRead + time.Millisecond)
+				err := r.spendAtCut(0)
+				time.Sleep(verySlowRead)
+				return err
+			})
+		}
+		synctest.Wait()
+		f.startPartialBuild(arriving)
+		var queries sync.WaitGroup
+		defer queries.Wait()
+		for range 10 {
+			x.used.Store(true)
+			queries.Go(slowQuery)
+			time.Sleep(verySlowRead / 2)
+		}
+		if status := x.status.Load(); status.isBuilding() {
+			f.Errorf("the scan has found only %d documents", status.Documents)
+		}
+	})
+}
+
 func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		x := f.index
@@ -410,10 +463,7 @@ func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 		delete(others.barrier.times, arriving)
 		synctest.Wait() // from here on no time passes, so the index does no background work
 
-		x.index.Delete("doc:a")
-		x.attach(x.replicas[arriving])
-		x.buildingSince = time.Now().Add(-time.Second)
-		x.publish()
+		f.startPartialBuild(arriving)
 		nothing := func() error { return nil }
 		if err := others.atCut(f.Context(), nothing); err != nil {
 			f.Errorf("a search of the other partitions fails: %v", err)

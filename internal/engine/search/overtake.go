@@ -53,7 +53,7 @@ func (x *localIndex) hasSlowReader() bool { return x.slowReaders.Load() > 0 }
 
 // canOvertake reports whether a search should read the index as it is, together with a delta.
 func (x *localIndex) canOvertake(b *barrier) bool {
-	return b.mayOvertake && x.hasSlowReader() && !x.isBehind(b) && x.followsAll(b)
+	return b.mayOvertake && x.hasSlowReader() && !x.isBehind(nil) && x.followsAll(b)
 }
 
 // overtake makes the cut and the delta of a round that holds an outdated index. It reports whether it has succeeded.
