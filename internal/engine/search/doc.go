@@ -30,8 +30,8 @@
 // A new index, a restart, a flush, a swap, a received snapshot, and a tracker that has fallen too far behind are all
 // handled in the same way: the table is scanned (replica.go). A split usually needs no scan (split.go). Meanwhile, the
 // index declines searches with INDEXING (build.go). The node with the client then asks the other replicas
-// (routes.go). If they all decline, it starts again until its time runs out. While a complete index scans a replica that
-// has moved to its node, it usually declines only that partition.
+// (routes.go). If they all decline, it starts again until its time runs out. While a complete index scans a replica
+// that has moved to its node, it usually declines only that partition.
 //
 // After FT.ALTER, and when deletions have left an index mostly empty, a new index is built beside the old one
 // (watch.go). The old one stands in for the requests that need only its fields (see also added_text.go).
