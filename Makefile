@@ -8,7 +8,7 @@ COMMIT      := $(shell test -z "$$(git status --porcelain 2>/dev/null)" && git r
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(COMMIT)
 PGO         ?= packaging/vega-server.pgo
 TIME        ?= 30s
-FROM        ?= 3a7ece03
+FROM        ?= 49169590
 PREFIX      ?= /usr/local
 ARGS        ?=
 RUN         ?= .
@@ -148,7 +148,7 @@ test-memory: ## full servers in real cgroups: is any killed? (RUN=256MiB/three/h
 	$(TEST) -tags memory -count=1 -timeout 0 -v ./test/memory -run 'FullContainer_/$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade
-test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/upgrade.md describes it (FROM=3a7ece03; Linux, root, iproute2)
+test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/upgrade.md describes it (FROM=49169590; Linux, root, iproute2)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
 	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \

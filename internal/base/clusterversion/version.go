@@ -8,13 +8,14 @@ const (
 	V1 Version = 1 // release 0.1.0
 	V2 Version = 2 // release 0.2.0
 	V3 Version = 3 // release 0.3.0
+	V4 Version = 4 // release 0.4.0
 )
 
 const (
 	// Oldest is the lowest version at which this build can be a member of a cluster.
 	Oldest = V1
 	// Newest is the highest version that this build supports.
-	Newest = V3
+	Newest = V4
 	// Released is the version of the latest release. Its meaning must never change.
 	Released = V3
 )

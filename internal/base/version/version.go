@@ -15,7 +15,7 @@ import (
 )
 
 // Release is the version that the source tree leads to. It is written nowhere else.
-const Release = "0.3.0"
+const Release = "0.4.0-dev"
 
 // ErrDevelopmentFormat refuses a data directory, a backup or an archive whose format has a name from
 // before the first release. Its version number has another meaning.
