@@ -52,7 +52,13 @@ type Config struct {
 	// Machine replaces the disk, the clock and the network. It is for simulations in this module. With
 	// their own disk, they may also use settings outside their limits. nil: the real ones.
 	Machine *node.Machine
-	// Budget is the memory of the whole process. vega-server sets it. Other programs leave it nil.
+	// MemoryBudget is the memory in bytes that the whole process may use, including the program
+	// that embeds the node. The node treats it like the limit of a container: it derives the
+	// limits that have their default values from it, and delays or rejects writes before the
+	// process exceeds it. The node never changes the settings of Go's runtime, so the program
+	// should also set GOMEMLIMIT. Zero means that only MemoryLimit and BufferLimit apply.
+	MemoryBudget int64
+	// Budget replaces MemoryBudget in vega-server and in the simulator. Other programs leave it nil.
 	Budget *footprint.Budget
 }
 

@@ -9,5 +9,8 @@
 //	defer node.Close(context.Background())
 //	db, err := client.Open(ctx, client.Options{Addresses: []string{node.Addr()}})
 //
+// The node never changes the settings of Go's runtime. To keep the process within a container's
+// memory limit, set Config.MemoryBudget.
+//
 // For tests, package vegadbtest starts a node on a free port in a temporary directory.
 package vegadb

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -75,6 +76,9 @@ func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Ti
 	case !again:
 		return c.failure(cl, nil)
 	case cl.exceedsReplyBudget():
+		if !cl.try.MayHaveExecuted {
+			rawclient.AwaitCaller(ctx)
+		}
 		if err := cl.via.awaitReplyBudget(ctx, wait, began); err != nil {
 			return c.failure(cl, err)
 		}

@@ -46,6 +46,7 @@ type Config struct {
 	OnRewrite        func(now *config.Server) error
 	OnWaitForCluster func()
 	Machine          *node.Machine
+	MemoryBudget     int64
 	Budget           *footprint.Budget
 }
 
@@ -64,6 +65,8 @@ type Node struct {
 	archiver archiver         // nil: none
 	archived archivedNode
 	users    *auth.Manager
+
+	stopBudget func() // nil unless the node has created its own budget
 
 	redisClusterAddr string // "": that port is closed
 	sentinelAddr     string // likewise
@@ -92,6 +95,13 @@ func Start(cfg Config) (*Node, error) {
 // Launch starts a node and returns when its ports are open. The data loads in the background.
 func Launch(cfg Config) (*Node, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.MemoryBudget < 0 {
+		return nil, fmt.Errorf("MemoryBudget is %d: give a number of bytes, or zero for no budget", cfg.MemoryBudget)
+	}
+	if cfg.MemoryBudget > 0 {
+		cfg.FitMemory(config.Memory{Bytes: cfg.MemoryBudget, Dedicated: true}, config.GuessOrigins(&cfg.Server))
+		cfg.Budget = footprint.NewBudget(cfg.MemoryBudget, footprint.HostProcess{})
+	}
 	if err := cfg.Validate(); err != nil && !cfg.simulated() {
 		return nil, err
 	}
@@ -121,6 +131,9 @@ func Launch(cfg Config) (*Node, error) {
 		n.stopTraces(context.Background())
 		n.unbind()
 		return nil, err
+	}
+	if cfg.MemoryBudget > 0 {
+		n.stopBudget = cfg.Budget.Start(cfg.HeapBytes)
 	}
 	go n.load(n.watchCertificates())
 	return n, nil
@@ -359,6 +372,9 @@ func (n *Node) Close(ctx context.Context) error {
 			n.console.Close()
 		}
 		n.closeErr = errors.Join(err, n.node.Close())
+		if n.stopBudget != nil {
+			n.stopBudget()
+		}
 	})
 	return n.closeErr
 }

@@ -42,7 +42,7 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 			later.Err = dataset.ClientError(err, slot)
 		}
 		later.Runs = request.Runs{Count: 1, Time: time.Since(began)}
-		later.Charge(c.client)
+		later.ChargeListing(c.client)
 		later.Done()
 	})
 	return true

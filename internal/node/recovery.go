@@ -54,7 +54,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	if err := snapshot.Clean(r.opts.FS, r.dir.SnapshotDir()); err != nil && !datadir.IsReadOnly(err) {
 		return err
 	}
-	if r.set.Memory.Budget().Limited() && !r.salvages {
+	if !r.salvages {
 		if err := r.findRecentChildren(groups[1:]); err != nil {
 			return err
 		}

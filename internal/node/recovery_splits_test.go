@@ -92,7 +92,7 @@ func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			crash(c, follower, want)
 
 			// Other consumers leave the tables a quarter more than they had.
-			budget := footprint.NewBudget(128 << 20)
+			budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
 			others := budget.Size() - before*5/4
 			budget.AddTables(others)
 			c.opts[follower].Budget = budget

@@ -277,7 +277,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		budget := footprint.NewBudget(256 << 20)
+		budget := footprint.NewBudget(256<<20, footprint.HostProcess{})
 		c.stop(2)
 		c.opts[2].Budget = budget
 		c.start(2)

@@ -67,15 +67,30 @@ func (r *Reply) Done() { r.Owner.Deliver() }
 // includes it.
 const SmallReplyBytes = 1 << 10
 
+// PromptReplyBytes is the size up to which a read is never delayed for lack of buffers.
+const PromptReplyBytes = 16 << 10
+
+// MaxBufferWait is how long a request waits for buffers before it fails without having been
+// executed. Clients that read nothing are closed much earlier, so only slow readers cause that.
+const MaxBufferWait = 30 * time.Second
+
 // Charge counts a large deferred reply against buffer-limit. Many of them can exist before the first
-// one is sent. Above the limit, Charge replaces the reply with ErrReplyDropped.
+// one is sent.
 func (r *Reply) Charge(client Client) {
-	if len(r.W.Buf) <= SmallReplyBytes || client.ChargeOutput(&r.Charged, len(r.W.Buf)) {
-		return
+	if len(r.W.Buf) > SmallReplyBytes {
+		client.ChargeOutput(&r.Charged, cap(r.W.Buf))
 	}
-	client.ChargeOutput(&r.Charged, 0)
-	r.W.Buf = nil
-	r.Err = ErrReplyDropped
+}
+
+// ChargeListing is Charge for the reply of a request that has changed nothing and whose size was
+// not known in advance, such as KEYS. If the buffers are full, it replaces a large reply with
+// an error.
+func (r *Reply) ChargeListing(client Client) {
+	if len(r.W.Buf) > PromptReplyBytes && client.ReplyMustWait(len(r.W.Buf)) {
+		r.W.Buf = nil
+		r.Err = ErrBuffersFull
+	}
+	r.Charge(client)
 }
 
 // MarkUnrecorded tells a native client that the partition has not stored this reply under the idempotency key. So

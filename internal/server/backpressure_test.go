@@ -68,12 +68,13 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	n := h.ConnectNative()
 	h.Preload("k", size)
 	c.TryRaw(strings.Repeat("GETEX k EX 100\r\n", 20))
-	p.Commit(20)
-	out := c.Ready()
-	values, refused := strings.Count(out, fmt.Sprintf("$%d\r\n", size)), strings.Count(out,
-		"-"+wire.UnknownOutcome.RESPCode()+" ")
-	if values+refused != 20 || values > total/size || refused == 0 {
-		t.Errorf("%d values and %d refusals", values, refused)
+	for values := 0; values < 20; {
+		inFlight := p.Proposed() - values
+		if inFlight == 0 || inFlight > total/size {
+			t.Fatalf("%d writes are in flight after %d replies, want 1 to %d", inFlight, values, total/size)
+		}
+		p.Commit(inFlight)
+		values += strings.Count(c.Ready(), fmt.Sprintf("$%d\r\n", size))
 	}
 	if held := h.Server.Unsent.Load(); held != 0 {
 		t.Errorf("%d bytes stay counted", held)

@@ -187,3 +187,31 @@ func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
 		}
 	}
 }
+
+func TestPool_LeavesRoomForRequestsAndOperators(t *testing.T) {
+	h := harness.New(t, smallBuffers())
+	listen(h, "streams")
+	hog := h.Connect()
+	for i := 0; !strings.HasPrefix(hog.Do("SUBSCRIBE", fmt.Sprint(i, strings.Repeat("x", 10<<10))), "-OOM"); i++ {
+	}
+	if used := h.Server.Buffers.Pool.Used(); used < testBufferLimit/2 {
+		t.Errorf("subscriptions got %d bytes, want more than half of buffer-limit", used)
+	}
+	first := dialRESP(h)
+	first.Want("+OK", "SET k", strings.Repeat("x", 100<<10))
+
+	reply := ""
+	for i := 0; i < 500 && !strings.HasPrefix(reply, "-"); i++ {
+		reply = dialRESP(h).Do("PING")
+	}
+	resptest.Check(t, reply, "-ERR max number of clients reached")
+	first.Want(1, "EXISTS k")
+	for range 50 { // connections that send nothing must not lock the operator out
+		dial(h)
+	}
+	operator := dialRESP(h)
+	operator.Want("# Clients...", "INFO clients")
+
+	hog.Do("RESET")
+	operator.Want(1, "EXISTS k")
+}

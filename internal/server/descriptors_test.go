@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -27,15 +28,16 @@ func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 func TestMaxConnections_DefaultCausesNoWarningWithLittleMemory(t *testing.T) {
 	c := config.Default()
 	c.BufferLimit = 32 << 20
-	for limit, want := range map[int]string{c.MaxConnections: "level=INFO", 5000: "level=WARN"} {
+	for limit, want := range map[int]string{c.MaxConnections: "", 5000: "level=WARN"} {
 		var log strings.Builder
 		var shared session.Shared
 		shared.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		shared.Buffers = budget.New(func() int64 { return c.BufferLimit })
 		shared.UseDriver(nil)
 		c.MaxConnections = limit
 		shared.CheckConnections(&c)
-		if !strings.Contains(log.String(), want) {
-			t.Errorf("with max-connections %d, the log has %q, want %s", limit, log.String(), want)
+		if !strings.Contains(log.String(), want) || (want == "" && log.Len() > 0) {
+			t.Errorf("with max-connections %d, the log has %q, want %q", limit, log.String(), want)
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/redis"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
@@ -318,8 +319,18 @@ func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	if small.Session.CheckOutput(heldSmall, false); small.Session.Closing {
 		t.Error("closed for the replies of others")
 	}
-	if b.Session.CheckOutput(heldB, false); !b.Session.Closing {
-		t.Error("16 MiB in all are within a total of 15")
+	b.Session.CheckOutput(heldB, false)
+	h.Server.ReapAll(h.Server.NowMs())
+	if b.Session.Closing || b.Session.Disconnecting.Load() {
+		t.Error("a client was closed before it had time to read its replies")
+	}
+	h.Clock.Advance(netloop.StalledAfter + time.Second)
+	a.Session.CheckOutput(heldA, true)
+	h.Server.ReapAll(h.Server.NowMs())
+	for c, want := range map[*harness.Conn]bool{a: false, b: true, small: false} {
+		if got := c.Session.Disconnecting.Load(); got != want {
+			t.Errorf("the client that holds %d bytes is closed: %v, want %v", c.Session.Account.Held(), got, want)
+		}
 	}
 	b.Session.ChargeOutput(&heldB, 0)
 	a.Session.ChargeOutput(&heldA, 10*mib+1)

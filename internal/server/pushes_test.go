@@ -116,7 +116,7 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 			accepted++
 		}
 		used := h.Server.Buffers.Used()
-		if accepted == 0 || accepted*len(long) > limit/4 || used < int64(accepted*len(long)) {
+		if accepted == 0 || accepted*len(long) > limit/4*3 || used < int64(accepted*len(long)) {
 			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
 		}
 		h.Connect().Want([]any{"subscribe", "news", 1}, "SUBSCRIBE news")
@@ -143,7 +143,7 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 		told += strings.Count(reply+c.Pushed(), "invalidate")
 	}
 	kept := keys - told
-	if kept == 0 || kept*keyBytes > limit/8 ||
+	if kept == 0 || kept*keyBytes > limit/8*3 ||
 		h.Server.Buffers.Used() < int64(kept*keyBytes) {
 		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.Server.Buffers.Used())
 	}

@@ -72,7 +72,8 @@
 //
 // These rules hold during a lasting fault of one node: a disk that hangs or is full, a cut in one or both
 // directions, a pause, or its death (lasting.go). The majority must also serve if the node was
-// at its memory limit, or returns to more data than it can hold (full_memory.go).
+// at its memory limit, or returns to more data than it can hold (full_memory.go). Every node
+// runs its memory budget with simulated measurements, and a drill in that file exhausts the budget.
 //
 //  9. The majority serves. The other nodes stay ready, and after 7 seconds none of their commands fails.
 //  10. A ready node answers: the same holds for the sick node whenever it is ready. Ready or not, a running

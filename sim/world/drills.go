@@ -32,6 +32,7 @@ var drills = []struct {
 	{featureWiped, drill.wipedDisk},
 	{featureMissedSplit, drill.missedSplit},
 	{featureQuietSplit, drill.quietSplit},
+	{featureShortMemory, drill.shortMemory},
 	{featureBlackHole, drill.blackHole},
 	{featureEmptyVolumes, drill.emptyVolumes},
 	{featureLongOutage, drill.longOutage},

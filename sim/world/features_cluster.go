@@ -41,8 +41,9 @@ const (
 	featureLasting = "lasting" // one node has a lasting fault: see lasting.go
 
 	// One node has too little memory: see full_memory.go.
-	featureFullMemory = "full-memory"
-	featureOutgrown   = "outgrown"
+	featureFullMemory  = "full-memory"
+	featureOutgrown    = "outgrown"
+	featureShortMemory = "short-memory"
 
 	featureRevocation = "revocation" // a user loses rights during such a fault: see revocation.go
 
@@ -81,4 +82,5 @@ var clusterFeatures = []feature{
 	{featureRevocation, 8, "single,lasting,bridge,black-hole"},
 	{featureOutgrown, 25, "single,auto-splits,long-entries"},
 	{featureFullMemory, 10, "single,auto-splits,long-entries,lasting,bridge,black-hole,revocation"},
+	{featureShortMemory, 10, "single,auto-splits,long-entries"},
 }

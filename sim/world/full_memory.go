@@ -10,15 +10,74 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// In these drills, one replica of the first partition has a memory limit, and the other nodes have none.
+// In these drills, one replica of the first partition has a memory limit, and the other nodes have only
+// their memory budgets.
 const (
 	smallLimit  = 1 << 20
 	fillerBytes = 8000
 	fillers     = 2 * smallLimit / fillerBytes // too many for that node
 )
+
+// machineMemory is the size of each machine, from which its node takes the memory budget.
+const machineMemory = 1 << 30
+
+// simulatedProcess implements footprint.Process. All nodes share the simulator's real heap, whose
+// size is not repeatable, so the budget sees the heap that a drill dictates.
+type simulatedProcess struct {
+	heap   int64 // bytes that are in use
+	cycles uint64
+}
+
+func (p *simulatedProcess) Measure() footprint.Sample {
+	return footprint.Sample{Runtime: p.heap, Live: p.heap, Cycles: p.cycles}
+}
+
+func (p *simulatedProcess) Collect(bool)    { p.cycles++ }
+func (p *simulatedProcess) LimitHeap(int64) {}
+
+// shortMemory lets something other than data use up the memory budget of a node. The node must lower
+// its limit and hold back writes that add data, while reads and deletions continue. It must recover
+// when the memory is free again.
+func (d drill) shortMemory() error {
+	if err := d.put(nil); err != nil {
+		return err
+	}
+	short := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
+	process := short.running
+	limit := func() int64 { return process.node.Facts().Memory.LimitBytes }
+	normalLimit := limit()
+	d.announce("short memory", short)
+	process.memory.heap = machineMemory
+	defer func() { process.memory.heap = 0 }()
+	time.Sleep(failoverTime)
+	if lowered := limit(); lowered >= normalLimit && !d.cfg.uses(featureCache) {
+		return fmt.Errorf("the memory limit is %d bytes during a shortage, and was %d before", lowered, normalLimit)
+	}
+
+	filler := d.fillerKeys()[0]
+	ctx, cancel := context.WithTimeout(d.ctx, time.Second)
+	defer cancel()
+	if _, err := d.db.Put(ctx, filler, make([]byte, fillerBytes)); err == nil {
+		return errors.New("a write has added data although a healthy replica has no memory left")
+	}
+	if _, err := d.db.Get(d.ctx, d.key); err != nil {
+		return fmt.Errorf("a read fails during a shortage of memory: %w", err)
+	}
+	if _, err := d.db.Delete(d.ctx, d.key); err != nil {
+		return fmt.Errorf("a deletion fails during a shortage of memory: %w", err)
+	}
+
+	process.memory.heap = 0
+	time.Sleep(failoverTime)
+	if restored := limit(); restored != normalLimit {
+		return fmt.Errorf("the memory limit is %d bytes after a shortage, and was %d before", restored, normalLimit)
+	}
+	return d.put(nil)
+}
 
 // fullMemory injects a lasting fault into a node that is at its memory limit. After the data
 // is deleted, the majority must take writes again.

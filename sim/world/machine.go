@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -49,7 +50,8 @@ type processRun struct {
 	goroutines seeded.Machine
 	network    *simnet.Process
 	node       *vegadb.Node // nil: not launched yet
-	ready      bool         // the node has its data
+	memory     simulatedProcess
+	ready      bool // the node has its data
 	paused     bool
 	standalone bool // the node has no peer address
 }
@@ -74,7 +76,10 @@ func (m *machine) start() {
 	m.running = l
 	m.w.workloads.logins.tryAtStart(m)
 	l.goroutines.Go(func() {
-		n, err := vegadb.Launch(m.w.stage.configure(m, m.config(l)))
+		cfg := m.w.stage.configure(m, m.config(l))
+		cfg.Budget = footprint.NewBudget(machineMemory, &l.memory)
+		cfg.Budget.Start(cfg.HeapBytes) // it ends with the machine's other goroutines
+		n, err := vegadb.Launch(cfg)
 		if err != nil {
 			m.fatal(l, fmt.Errorf("start: %w", err))
 			return

@@ -13,39 +13,53 @@ const Small = 64 << 10
 // Budget is a number of bytes in use, and its limit. It is safe for concurrent use.
 type Budget struct {
 	limit, base func() int64
-	process     *footprint.Budget // may be nil
+	process     *footprint.Budget // nil means that only limit applies
 	used        atomic.Int64
+
+	// Pool is the part of the budget that long-lived client state holds.
+	Pool Pool
 }
 
 // New returns an unused budget. limit returns the current limit in bytes, and must be fast.
-func New(limit func() int64) *Budget { return &Budget{limit: limit, base: limit} }
+func New(limit func() int64) *Budget {
+	b := &Budget{limit: limit, base: limit}
+	b.Pool.budget = b
+	return b
+}
 
 // Limit returns the current limit in bytes.
 func (b *Budget) Limit() int64 { return b.limit() }
 
-// Within makes b a part of the budget of the process, and returns b. Call it before any other method. base
-// returns the value of Base.
-func (b *Budget) Within(process *footprint.Budget, base func() int64) *Budget {
+// Within makes b a part of the budget of the process until leave is called. Call it before any
+// other method. base returns the value of Base.
+func (b *Budget) Within(process *footprint.Budget, base func() int64) (leave func()) {
 	b.process = process
 	b.base = base
-	process.TrackBuffers(b.Used)
-	return b
+	return process.TrackBuffers(b.Used)
 }
 
-// Base returns the bytes for which the data must make way. Anything above it is borrowed, and can be taken back. So
-// memory that stays in use for long, such as a cache, is limited to a fraction of Base.
+// Base returns the bytes for which the data must make way. Anything above it is borrowed. The
+// server's own caches, such as compiled scripts and stored replies, are limited to a part of Base.
 func (b *Budget) Base() int64 { return min(b.base(), b.process.MaxData()) }
 
-// Capacity returns the part of the limit for which the process has memory now.
+// Capacity returns the part of the limit for which the process has memory now. Whatever the Pool
+// holds, it leaves some memory for requests.
 func (b *Budget) Capacity() int64 {
-	if !b.InContainer() {
-		return b.limit()
-	}
-	return min(b.limit(), b.process.BufferRoom(b.base()))
+	least := b.Pool.Used() + b.process.MinBufferRoom()
+	return min(b.limit(), max(b.process.BufferRoom(b.base()), least))
 }
 
-// InContainer reports whether the process has a memory limit.
-func (b *Budget) InContainer() bool { return b.process.Limited() }
+// MinCapacity returns the capacity that the budget has even when the process is full.
+func (b *Budget) MinCapacity() int64 { return min(b.limit(), b.process.MinBufferRoom()) }
+
+// RequestCapacity returns the part of Capacity that the Pool leaves to requests and replies.
+func (b *Budget) RequestCapacity() int64 { return max(b.Capacity()-b.Pool.Used(), 0) }
+
+// Above reports whether requests and replies would use more than a percentage of RequestCapacity
+// with n more bytes.
+func (b *Budget) Above(percent, n int) bool {
+	return b.Used()-b.Pool.Used()+int64(n) > b.RequestCapacity()/100*int64(percent)
+}
 
 // Used returns the bytes in use. They exceed the limit only after Add, or after the limit was lowered.
 func (b *Budget) Used() int64 { return b.used.Load() }
@@ -66,8 +80,8 @@ func (b *Budget) Add(n int) { b.used.Add(int64(n)) }
 func (b *Budget) Give(n int) { b.used.Add(-int64(n)) }
 
 func (b *Budget) unreserved() int64 {
-	limit := b.Capacity()
-	return limit - limit/8
+	capacity := b.Capacity()
+	return capacity - max(capacity-b.Pool.Used(), 0)/8
 }
 
 func (b *Budget) takeUpTo(n, limit int64) bool {

@@ -12,8 +12,9 @@
 // The last eighth of the limit is reserved for accounts that hold at most Small bytes. So clients
 // with large requests get errors first, and small requests continue.
 //
-// In a container, [Budget.Capacity] replaces the limit: it is the part that the data leaves free (package
-// footprint). Memory that cannot be returned on demand is limited to a fraction of [Budget.Base].
+// If the process has less free memory than the limit, [Budget.Capacity] applies instead: it is the
+// memory that the data leaves free (package footprint). State that outlives a request, such as a
+// subscription, is charged to the budget's [Pool].
 //
 // The package only counts. It allocates nothing, frees nothing and never waits. Each call is an
 // atomic operation on memory that all processors share, so hot paths charge in coarse steps.

@@ -23,7 +23,7 @@ func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 }
 
 // docs/sizing.md gives these shares.
-func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
+func TestFitMemory_GivesTheDocumentedLimits(t *testing.T) {
 	for container, want := range map[int64][5]int64{
 		256:   {154, 32, 16, 8, 4},
 		512:   {359, 64, 32, 16, 4},
@@ -31,7 +31,7 @@ func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
 		16384: {12288, 1024, 256, 64, 64},
 	} {
 		c := Default()
-		c.FitContainer(container<<20, originsOf(t, ServerTable()))
+		c.FitMemory(Memory{Bytes: container << 20, Dedicated: true}, originsOf(t, ServerTable()))
 		got := [5]int64{
 			c.MemoryLimit >> 20, c.BufferBase() >> 20, c.OutputLimit >> 20, c.MaxValueBytes >> 20, c.LogQueueBytes >> 20,
 		}
@@ -42,7 +42,7 @@ func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
 	}
 }
 
-func TestFitContainer_KeepsSettingsAndStaysValid(t *testing.T) {
+func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 	for _, args := range [][]string{
 		nil,
 		{"--memory-limit", "300MiB"},
@@ -58,7 +58,7 @@ func TestFitContainer_KeepsSettingsAndStaysValid(t *testing.T) {
 				t.Fatal(err)
 			}
 			fitted := given
-			fitted.FitContainer(container, originsOf(t, ServerTable(), args...))
+			fitted.FitMemory(Memory{Bytes: container, Dedicated: true}, originsOf(t, ServerTable(), args...))
 			if err := fitted.checkFront(); err != nil {
 				t.Errorf("%v in %d MiB: the fitted settings are invalid: %v", args, container>>20, err)
 			}
@@ -69,5 +69,19 @@ func TestFitContainer_KeepsSettingsAndStaysValid(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// Release 0.3.0 did not look at the machine, so an upgrade must not lower the limits on data.
+func TestFitMemory_KeepsTheLimitsOnDataOnAPlainMachine(t *testing.T) {
+	c := Default()
+	c.FitMemory(Memory{Bytes: 512 << 20}, originsOf(t, ServerTable()))
+	want := Default()
+	if c.MemoryLimit != 0 || c.MaxValueBytes != want.MaxValueBytes || c.OutputLimit != want.OutputLimit {
+		t.Errorf("memory-limit, max-value-bytes and output-limit are %d, %d and %d, want their usual defaults",
+			c.MemoryLimit, c.MaxValueBytes, c.OutputLimit)
+	}
+	if got := c.BufferBase(); got != 64<<20 {
+		t.Errorf("BufferBase() = %d, want an eighth of the machine", got)
 	}
 }

@@ -17,40 +17,86 @@ func (c *Server) HeapBytes() int64 {
 	return buffers + idleBuffers + 2*max(c.LogQueueBytes, c.MaxValueBytes) + changeLog + runtimeBytes
 }
 
-// FitContainer adapts the limits that were not set to a container of this size in bytes. The data gets 60 % of
-// 256 MiB, 70 % of 512 MiB, and 75 % from 1 GiB on, and less in a cluster. All other consumers share the rest: see
-// package footprint.
-func (c *Server) FitContainer(bytes int64, from Origins) {
-	c.FitBuffers(bytes/8, from)
-	lowerDefault(&c.LogQueueBytes, from["log-queue-bytes"], max(bytes/128, minQueueBytes))
-	if c.MemoryLimit == 0 {
-		rest := max(bytes/4, bytes/5+50<<20)
+// Memory describes the memory that a process may use.
+type Memory struct {
+	// Bytes is the memory limit of the process, or else the physical memory of the machine.
+	Bytes int64
+	// Dedicated is true if someone chose that size for this process, as with a cgroup.
+	Dedicated bool
+}
+
+// FitMemory adapts the limits that were not set to the memory of the process. It must run before
+// Validate.
+//
+// Dedicated memory says how large the node is meant to be, so it also sets the limits that clients
+// notice. The data then gets 60 % of 256 MiB, 70 % of 512 MiB, and 75 % from 1 GiB on, and less in
+// a cluster. The size of a machine says nothing like that, so there the data may grow as far as
+// the budget allows (package footprint), and values keep their maximum size.
+func (c *Server) FitMemory(m Memory, from Origins) {
+	c.FitBuffers(m, from)
+	lowerDefault(&c.LogQueueBytes, from["log-queue-bytes"], max(m.Bytes/128, minQueueBytes))
+	if m.Dedicated && c.MemoryLimit == 0 {
+		rest := max(m.Bytes/4, m.Bytes/5+50<<20)
 		if c.HasPeers() { // a leader learns late that a follower is short of memory
 			const queuesInFlight = 6
 			rest += queuesInFlight * c.LogQueueBytes
 		}
-		c.MemoryLimit = max(bytes-rest, bytes/8)
+		c.MemoryLimit = max(m.Bytes-rest, m.Bytes/8)
+		from["memory-limit"] = FromDefault // zero asks for the default
 	}
 }
 
-// FitBuffers lowers BufferBase to a number of bytes, and the limits that must fit into it. It changes only
-// settings that were not set, and leaves room for the others.
-func (c *Server) FitBuffers(bytes int64, from Origins) {
-	lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], bytes/requestCopies)
-	lowerDefault(&c.OutputLimit, from["output-limit"], max(bytes/2, c.MaxValueBytes+queryOverheadBytes))
+// FitBuffers is the part of FitMemory that concerns requests and replies. It may be called again
+// after the settings have changed.
+func (c *Server) FitBuffers(m Memory, from Origins) {
+	m.Bytes /= 8
+	c.fitBuffersInto(m, from)
+}
+
+// FitMemory is Server.FitMemory for a router, which has no data and gives half of its memory to
+// clients.
+func (r *Router) FitMemory(m Memory, from Origins) {
+	m.Bytes /= 2
+	r.Front.fitBuffersInto(m, from)
+}
+
+func (c *Server) fitBuffersInto(m Memory, from Origins) {
+	if m.Dedicated {
+		lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], m.Bytes/requestCopies)
+		lowerDefault(&c.OutputLimit, from["output-limit"], max(m.Bytes/2, c.MaxValueBytes+queryOverheadBytes))
+	}
+	c.bufferShare = Memory{}
 	if from["buffer-limit"] == FromDefault {
-		c.containerBuffers = bytes
+		c.bufferShare = m
 	}
 }
 
-// BufferBase returns the size from which caches, stored replies and the number of connections get their limits. They
-// cannot return memory on demand, so they must not borrow it. It is buffer-limit, or a part of the container if
-// buffer-limit was not set.
+// BufferBase returns the memory that clients get even if data has to make way for it. Caches and
+// stored replies derive their limits from it. It is buffer-limit, or a part of the process's memory
+// if buffer-limit was not set.
 func (c *Server) BufferBase() int64 {
-	if c.containerBuffers == 0 || c.BufferLimit != defaultBufferLimit {
+	share := c.bufferShare.Bytes
+	if share == 0 || c.BufferLimit != defaultBufferLimit {
 		return c.BufferLimit
 	}
-	return min(c.BufferLimit, max(c.containerBuffers, c.OutputLimit, requestCopies*c.MaxValueBytes))
+	if c.bufferShare.Dedicated { // the operator may have raised these limits
+		share = max(share, c.OutputLimit, requestCopies*c.MaxValueBytes)
+	}
+	return min(c.BufferLimit, share)
+}
+
+// GuessOrigins guesses the origins of settings that a program has filled in itself: a setting that has
+// its default value counts as not set.
+func GuessOrigins(c *Server) Origins {
+	defaults := Default()
+	from := Origins{}
+	for _, s := range Settings() {
+		from[s.Name] = FromFlag
+		if s.Get(c) == s.Get(&defaults) {
+			from[s.Name] = FromDefault
+		}
+	}
+	return from
 }
 
 // lowerDefault goes by the origin of a setting, because a user may have chosen the same value as the default.

@@ -91,7 +91,7 @@ type Server struct {
 	MaxPipelineBytes         int64
 	OutputLimit              int64
 	BufferLimit              int64
-	containerBuffers         int64 // see BufferBase
+	bufferShare              Memory // see BufferBase
 	WorkLimit                int
 	HandshakeTimeout         time.Duration
 	FrameTimeout             time.Duration

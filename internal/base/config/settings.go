@@ -167,10 +167,10 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "memory-limit", Redis: "maxmemory", Example: "2GiB", Runtime: true,
 			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
-			Detail: "Outside a container, the process can need [more than twice as " +
-				"much](sizing.md#the-most-memory-that-a-node-uses). Less than 1 MiB refuses all new data. " +
-				"In a container or cgroup with a memory limit, the default is up to 75 % of it. In a cluster, writes " +
-				"fail when any replica's node is above its limit.",
+			Detail: "In a container or cgroup with a memory limit, the default is up to 75 % of that limit. " +
+				"Elsewhere, the data may fill the machine's memory as far as [the memory " +
+				"budget](sizing.md#the-memory-budget) allows. A limit below 1 MiB rejects all new data. " +
+				"In a cluster, writes fail when any replica's node is above its limit.",
 			value: sizeValue(&c.MemoryLimit, 1, maxSize).orZero("none"),
 		},
 		{
@@ -430,7 +430,7 @@ func limitSettings(c *Server) []*Setting {
 			Name: "buffer-limit", Example: "2GiB", Runtime: true,
 			Help: "memory for the requests, replies and scripts of all connections together",
 			Detail: "At least `output-limit`, and four times `max-value-bytes`. When it is used up, " +
-				"the connections that hold the most get errors, and small requests continue.",
+				"large replies wait, large requests get errors, and small requests continue.",
 			value: sizeValue(&c.BufferLimit, 1<<20, maxSize),
 		},
 		{

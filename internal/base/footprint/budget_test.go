@@ -6,7 +6,7 @@ const mib = 1 << 20
 
 func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
 	for tables, want := range map[int64]Level{200: Ample, 220: Low, 230: Short, 240: Exhausted} {
-		b := NewBudget(256 * mib)
+		b := NewBudget(256*mib, HostProcess{})
 		b.SetDataLimit(192 * mib)
 		b.AddTables(tables * mib)
 		if got := b.Level(); got != want || (b.Room() < 0) != (want >= Short) {
@@ -16,7 +16,7 @@ func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
 }
 
 func TestMonitor_CountsAReservationOnceAndGarbageNever(t *testing.T) {
-	m := monitor{Budget: NewBudget(256 * mib)}
+	m := monitor{Budget: NewBudget(256*mib, HostProcess{})}
 	var buffers int64
 	m.TrackBuffers(func() int64 { return buffers })
 	m.AddTables(150 * mib)
@@ -38,7 +38,7 @@ func TestMonitor_CountsAReservationOnceAndGarbageNever(t *testing.T) {
 
 func TestBufferRoom_LendsOnlyWhatTheDataDoesNotUse(t *testing.T) {
 	const base = 64 * mib
-	m := monitor{Budget: NewBudget(512 * mib)}
+	m := monitor{Budget: NewBudget(512*mib, HostProcess{})}
 	var buffers int64
 	m.TrackBuffers(func() int64 { return buffers })
 	// The buffers reserve all that they get. They allocate nothing, so no garbage collection sees them.

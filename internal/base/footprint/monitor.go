@@ -1,16 +1,17 @@
 package footprint
 
 import (
-	"runtime/debug"
+	"math"
 	"sync"
 	"time"
 )
 
 // The pauses between two samples.
 const (
-	busyPause      = 10 * time.Millisecond // the footprint changes, or memory is short
-	idlePause      = 100 * time.Millisecond
-	unlimitedPause = time.Second
+	busyPause = 10 * time.Millisecond // the footprint changes, or memory is short
+	idlePause = 100 * time.Millisecond
+	// safeRoom is more memory than the process can allocate during an idlePause.
+	safeRoom = 1 << 30
 )
 
 // monitor keeps a Budget and Go's soft memory limit up to date. It belongs to one goroutine.
@@ -21,12 +22,10 @@ type monitor struct {
 	collectAfter time.Time
 }
 
-// Start measures the process and sets Go's soft memory limit, until stop is called. A process may start only one Budget.
+// Start measures the process and adjusts Go's soft memory limit until stop is called.
 //
-// heapLimit returns the most that the settings let Go's runtime use, without search indexes. A lower limit from
-// GOMEMLIMIT stays in force.
+// heapLimit returns the most that the settings let Go's runtime use, without search indexes.
 func (b *Budget) Start(heapLimit func() int64) (stop func()) {
-	before := debug.SetMemoryLimit(-1)
 	quit := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -35,11 +34,11 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 		var applied int64
 		for {
 			tables := b.tables.Load()
-			s := Measure()
-			limit := min(before, m.update(s, max(tables, b.tables.Load()), heapLimit()))
+			s := b.process.Measure()
+			limit := m.update(s, max(tables, b.tables.Load()), heapLimit())
 			// Each change stops all goroutines for a moment.
 			if max(limit-applied, applied-limit) > limit/32 {
-				debug.SetMemoryLimit(limit)
+				b.process.LimitHeap(limit)
 				applied = limit
 			}
 			if m.collect(s) {
@@ -57,25 +56,16 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 	return func() {
 		close(quit)
 		running.Wait()
-		debug.SetMemoryLimit(before)
+		b.process.LimitHeap(math.MaxInt64)
 	}
 }
 
 func (m *monitor) pause(growth int64) time.Duration {
-	switch {
-	case !m.Limited():
-		return unlimitedPause
-	case growth > 64<<10 || m.Level() >= Short:
+	growsFast := growth > 64<<10 && m.Room() < safeRoom
+	if growsFast || m.Level() >= Short {
 		return busyPause
 	}
 	return idlePause
-}
-
-func (m *monitor) reservedBuffers() int64 {
-	if reserved := m.buffers.Load(); reserved != nil {
-		return (*reserved)()
-	}
-	return 0
 }
 
 // update takes a sample and the size of the tables at that time. It returns Go's soft limit.
@@ -88,18 +78,15 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	}
 	// Without some room for garbage, the collector would run without a pause.
 	needed := s.Overhead + s.Live + s.Live/4
-	limit := heapLimit + indexes
-	if m.Limited() {
-		uncounted := max(s.Anonymous-tables-s.Runtime, 0) // such as the private tables of scripts
-		measured := needed + uncounted + max(buffers+indexes-m.reserved, 0)
-		promised := s.Overhead + buffers + indexes // a reservation may be used long after it was made
-		sockets := m.sockets()
-		m.others.Store(max(measured, promised) + sockets)
-		margin := m.Headroom() / 8
-		m.bufferRoom.Store(buffers + (m.Room()+margin)/5*4)
-		m.wakeAbove.Store(tables + indexes + margin/2)
-		limit = min(limit, m.size-tables-uncounted-sockets-2*margin)
-	}
+	uncounted := max(s.Anonymous-tables-s.Runtime, 0) // such as the private tables of scripts
+	measured := needed + uncounted + max(buffers+indexes-m.reserved, 0)
+	promised := s.Overhead + buffers + indexes // a reservation may be used long after it was made
+	sockets := m.sockets()
+	m.others.Store(max(measured, promised) + sockets)
+	margin := m.Headroom() / 8
+	m.bufferRoom.Store(buffers + (m.Room()+margin)/5*4)
+	m.wakeAbove.Store(tables + indexes + margin/2)
+	limit := min(heapLimit+indexes, m.size-tables-uncounted-sockets-2*margin)
 	return max(limit, needed)
 }
 
@@ -111,12 +98,12 @@ func (m *monitor) collect(s Sample) bool {
 	overdue := began.Sub(m.collectAfter)
 	released := m.reserved - m.reservedBuffers() - m.indexes.Load()
 	loanEnded := released > m.Headroom()/2
-	urgent := m.Level() >= Short || loanEnded || (m.Limited() && s.Anonymous > m.size)
+	urgent := m.Level() >= Short || loanEnded || s.Anonymous > m.size
 	mayBeOutdated := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Room() < m.Headroom()
 	if overdue < 0 || !(urgent || (mayBeOutdated && overdue > lowPause)) {
 		return false
 	}
-	debug.FreeOSMemory()
+	m.process.Collect(true)
 	m.collectAfter = time.Now().Add(max(4*time.Since(began), minPause))
 	return true
 }

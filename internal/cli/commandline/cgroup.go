@@ -5,8 +5,6 @@ import (
 	"path"
 	"strconv"
 	"strings"
-
-	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
 // CgroupMemory returns the smallest memory limit of this process's cgroup and those above it, or 0
@@ -46,13 +44,6 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 		return 0
 	}
 	return least
-}
-
-// NewBudget returns the memory budget of a process whose cgroup has this limit in bytes; 0: none.
-func NewBudget(limit int64, readFile func(string) ([]byte, error)) *footprint.Budget {
-	budget := footprint.NewBudget(limit)
-	budget.TrackSockets(cgroupSockets(readFile))
-	return budget
 }
 
 // cgroupSockets returns a function that reads the bytes in the cgroup's socket buffers. Only version 2 of cgroups counts

@@ -15,7 +15,11 @@ func Run(env *Env) int {
 		Help:    help(),
 		Process: env.Process,
 	}
-	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s, p.Origins) })
+	p.Table.Adjust = func(s *config.Router, from config.Origins) error {
+		s.FitMemory(commandline.ProcessMemory(env.ReadFile), from)
+		return nil
+	}
+	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s) })
 	root.AddCommand(p.Config(
 		`Prints the settings that a router with the same flags, environment and file would use. The output is a
 configuration file, and says where each setting comes from. No router is started.`, ""), p.Version(""), p.Licenses())

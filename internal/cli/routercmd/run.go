@@ -13,13 +13,9 @@ import (
 )
 
 // run runs a router until a signal ends it.
-func run(env *Env, s config.Router, from config.Origins) error {
+func run(env *Env, s config.Router) error {
 	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
-	cgroup := commandline.CgroupMemory(env.ReadFile)
-	if cgroup > 0 {
-		s.Front.FitBuffers(cgroup/2, from)
-	}
-	budget := commandline.NewBudget(cgroup, env.ReadFile)
+	budget := commandline.NewBudget(commandline.ProcessMemory(env.ReadFile), env.ReadFile)
 	defer budget.Start(s.HeapBytes)()
 	r, err := env.Start(app.RouterOptions{Settings: s, Budget: budget, Logger: logger})
 	if err != nil {

@@ -37,7 +37,12 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	if c.LogLevel == config.Default().LogLevel {
 		level.Set(slog.LevelWarn) // the normal log of a cluster is too long for a first try
 	}
+	// The nodes share the budget of the process, and each may hold a copy of all data.
+	budget := env.newBudget(&c, logger)
+	defer budget.Start(func() int64 { return int64(n) * c.HeapBytes() })()
 	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: env.fatal}}
+	cfg.Node.Budget = budget
+	cfg.Node.MemoryLimit = min(budget.CapDataLimit(c.MemoryLimit), budget.MaxData()/4*3/int64(n))
 	cfg.Node.ObjectStore = s3.Open
 	if keep {
 		cfg.Dir = c.DataDir

@@ -112,6 +112,9 @@ func newWorld(args ...string) *world {
 				if text, ok := w.files[path]; ok {
 					return []byte(text), nil
 				}
+				if path == "/proc/meminfo" { // large enough for all defaults
+					return []byte("MemTotal: 67108864 kB\n"), nil
+				}
 				return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
 			},
 		},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
 // imageDefaults is the environment of the container image.
@@ -71,6 +72,7 @@ func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
 			flags = append(flags, "--"+setting)
 		}
 		wanted, err := loadSettings(flags, imageDefaults, nil)
+		wanted.FitBuffers(commandline.ProcessMemory(w.ReadFile), config.GuessOrigins(&wanted))
 		if got := w.node.cfg.Server; err != nil || got != wanted {
 			t.Errorf("%s: got the settings\n%swant %s (%v)", args, config.ServerTable().ChangedText(&got), want, err)
 		}
@@ -226,5 +228,32 @@ func TestRedisFlags_ErrorsDoNotRepeatAPassword(t *testing.T) {
 		if got := w.err.String(); code != 1 || !strings.Contains(got, want) || strings.Contains(got, "hunter") {
 			t.Errorf("Run(%q) = %d with the error %q, want 1 and %q without the password", arg, code, got, want)
 		}
+	}
+}
+
+func TestStart_AcceptsTheLimitsThatConfigSetAccepts(t *testing.T) {
+	for _, args := range []string{
+		"--buffer-limit|96MiB",
+		"--buffer-limit|40MiB|--client-output-buffer-limit|normal 32mb 0 0",
+		"--max-value-bytes|1MiB|--output-limit|2MiB|--buffer-limit|4MiB",
+	} {
+		w := inImage(args)
+		w.files["/proc/self/cgroup"] = "0::/\n"
+		w.files["/sys/fs/cgroup/memory.max"] = "268435456\n"
+		if code := w.launch(); code != 0 {
+			t.Errorf("%s in 256 MiB: got exit code %d, want 0: %s", args, code, w.err.String())
+		}
+	}
+}
+
+func TestStart_TakesTheBudgetFromTheMachineOutsideACgroup(t *testing.T) {
+	w := inImage("--hz|10")
+	w.files["/proc/meminfo"] = "MemTotal:         524288 kB\nMemFree:           1024 kB\n"
+	if code := w.launch(); code != 0 {
+		t.Fatalf("got exit code %d, want 0: %s", code, w.err.String())
+	}
+	cfg := w.node.cfg
+	if limit := cfg.Budget.CapDataLimit(cfg.MemoryLimit) >> 20; limit < 440 || limit > 480 {
+		t.Errorf("the data may take %d of 512 MiB, want nearly all", limit)
 	}
 }

@@ -9,9 +9,10 @@ import (
 )
 
 // rewriter returns the function that writes settings into the configuration file, or nil if there
-// is no file. The server was started with the settings start, and has computed some that nobody has
-// set, such as the limits in fitted (see config.Server.FitContainer). The file gets none of these.
-func rewriter(file string, start, fitted config.Server) func(*config.Server) error {
+// is no file. The server was started with the settings start, which came from these origins. It
+// has computed some settings that nobody has set (see config.Server.FitMemory), and the file gets
+// these only if a client has changed them.
+func rewriter(file string, start config.Server, from config.Origins) func(*config.Server) error {
 	if file == "" {
 		return nil
 	}
@@ -21,11 +22,17 @@ func rewriter(file string, start, fitted config.Server) func(*config.Server) err
 			return err
 		}
 		c := start
+		defaults := config.Default()
 		for _, s := range config.Settings() {
-			if s.Runtime && s.Get(now) != s.Get(&fitted) {
-				if err := s.Set(&c, s.Get(now)); err != nil {
-					return err
-				}
+			var err error
+			switch {
+			case s.Runtime && s.Get(now) != s.Get(&start):
+				err = s.Set(&c, s.Get(now))
+			case from[s.Name] == config.FromDefault && s.Get(&start) != s.Get(&defaults):
+				err = s.Set(&c, s.Get(&defaults))
+			}
+			if err != nil {
+				return err
 			}
 		}
 		path, err := filepath.EvalSymlinks(file)

@@ -22,12 +22,13 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := config.Default()
-	c.FitContainer(1<<30, config.Origins{"buffer-limit": config.FromDefault})
+	from := config.GuessOrigins(&c)
+	c.FitMemory(config.Memory{Bytes: 1 << 30, Dedicated: true}, from)
 	fitted := c
 	// the others were computed
 	c.MaxConnections = 10
 	c.Partitions = 12
-	if err := rewriter(link, config.Default(), fitted)(&c); err != nil {
+	if err := rewriter(link, fitted, from)(&c); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(file)
@@ -40,7 +41,7 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	if files, _ := os.ReadDir(dir); len(files) != 2 {
 		t.Errorf("the directory has %v, want 2 files and no temporary one", files)
 	}
-	if rewriter("", c, c) != nil {
+	if rewriter("", c, from) != nil {
 		t.Error("there is no file to write")
 	}
 }

@@ -24,7 +24,15 @@ func Run(env *Env) int {
 	var dev *int
 	var importing, timeline *string
 	redis := &redisStart{env: env}
-	p.Table.Adjust = redis.adjust
+	p.Table.Adjust = func(c *config.Server, from config.Origins) error {
+		memory := commandline.ProcessMemory(env.ReadFile)
+		c.FitBuffers(memory, from) // Redis's settings raise these limits only as far as they need to
+		if err := redis.adjust(c, from); err != nil {
+			return err
+		}
+		c.FitMemory(memory, from)
+		return nil
+	}
 	root := p.Root(func(cmd *cobra.Command, c config.Server) error {
 		if err := redis.review(&c, *importing); err != nil {
 			return err

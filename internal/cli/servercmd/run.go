@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
@@ -34,25 +35,13 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	logger, level := commandline.NewLogger(env.Stderr, &c)
 	r := &running{env: env, settings: c, logger: logger, asked: make(chan struct{}, 1)}
 	started := time.Now()
-	start := c
-	cgroup := commandline.CgroupMemory(env.ReadFile)
-	cfg.Budget = commandline.NewBudget(cgroup, env.ReadFile)
-	if cgroup > 0 {
-		c.FitContainer(cgroup, from)
-		logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
-			"memory_limit", c.MemoryLimit, "max_value_bytes", c.MaxValueBytes)
-		if most := cfg.Budget.MaxData(); c.MemoryLimit > most {
-			logger.Warn("the cgroup has no room for memory-limit, so the node will be full earlier: "+
-				"lower memory-limit, or give the container more memory", "most_data", most)
-		}
-		r.settings = c
-	}
+	cfg.Budget = env.newBudget(&c, logger)
 	var heap atomic.Int64
 	heap.Store(c.HeapBytes())
 	defer cfg.Budget.Start(heap.Load)()
 	cfg.Server = c
 	cfg.ObjectStore = s3.Open
-	cfg.OnRewrite = rewriter(file, start, c)
+	cfg.OnRewrite = rewriter(file, c, from)
 	cfg.Logger = logger
 	cfg.OnFatal = env.fatal
 	cfg.OnShutdown = func() { timeutil.Signal(r.asked) }
@@ -80,6 +69,21 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 			"data_dir", c.DataDir, "in_memory", c.InMemory, "fsync", c.Fsync)
 	}
 	return r.loop(started)
+}
+
+// newBudget returns the memory budget of the process, and logs the limits that follow from it.
+func (env *Env) newBudget(c *config.Server, logger *slog.Logger) *footprint.Budget {
+	memory := commandline.ProcessMemory(env.ReadFile)
+	budget := commandline.NewBudget(memory, env.ReadFile)
+	if memory.Dedicated {
+		logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", memory.Bytes,
+			"memory_limit", c.MemoryLimit, "max_value_bytes", c.MaxValueBytes)
+	}
+	if most := budget.MaxData(); c.MemoryLimit > most {
+		logger.Warn("memory-limit does not fit into the memory budget, so the node will be full earlier: "+
+			"lower memory-limit, or give the container or machine more memory", "most_data", most)
+	}
+	return budget
 }
 
 // errStopped is the error of a start that a signal has interrupted.

@@ -155,8 +155,7 @@ func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory
 	}
 }
 
-// charge is memory from the account of a reader's client. Outside a container nothing is charged, because
-// buffer-limit alone must not stop a feed.
+// charge is memory from the account of a reader's client.
 type charge struct {
 	reader *changeLogReader
 	bytes  int
@@ -164,15 +163,11 @@ type charge struct {
 
 func (c *charge) growTo(bytes int) error {
 	h := c.reader
-	process := h.data.Memory.Budget()
-	if !process.Limited() {
-		return nil
-	}
 	if h.client.Take(bytes - c.bytes) {
 		c.bytes = bytes
 		return nil
 	}
-	fitsOnFullNode := int64(bytes) <= process.Size()/32 // half of the least BufferRoom
+	fitsOnFullNode := int64(bytes) <= h.data.Buffers.MinCapacity()/2
 	if fitsOnFullNode || h.large.hasCharges() {
 		return errSegmentBusy
 	}

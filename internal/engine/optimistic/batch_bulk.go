@@ -192,7 +192,7 @@ func (b *batch) chargeCommit(size int) error {
 func (e *Runner) memoryOfEntries(size int) int {
 	// A script must be able to write and return the largest value with the lowest buffer-limit.
 	free := e.ordinaryBytes()
-	if !e.Buffers.InContainer() {
+	if e.Buffers.Capacity() == e.Buffers.Limit() { // the process has memory beyond buffer-limit
 		free *= 2
 	}
 	switch {

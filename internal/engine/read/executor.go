@@ -47,6 +47,7 @@ type executor struct {
 	// stopped is set if the read has no reply because it takes too long.
 	stopped bool
 	long    *longRead // is nil unless the executor uses pinned entries instead of the tables
+	memory  replyMemory
 }
 
 type locatedKey struct {
@@ -128,12 +129,17 @@ func (x *executor) runCommands(r *request.Request) {
 	if x.shortReply {
 		call.Limits.Reply = shortReplyBytes
 	}
+	x.memory.begin(x.service, x.account, !isGet)
 	if r.Form == request.Single {
 		x.runSingle(r)
 	} else {
 		x.runTransaction(r)
 	}
-	if x.stopped {
+	mustWait := x.memory.end() && !x.stopped
+	if mustWait {
+		out.Err = request.ErrBuffersShort
+	}
+	if x.stopped || mustWait {
 		out.W.Buf = before // drop a buffer that has grown since, because no account pays for it
 		out.Hits = 0
 		out.Misses = 0
@@ -320,7 +326,7 @@ func (x *executor) unlock() {
 // commandCall returns the executor's Call, and allocates it if necessary.
 func (x *executor) commandCall() *command.Call {
 	if x.call == nil {
-		x.call = &command.Call{Account: x.account}
+		x.call = &command.Call{Account: &x.memory}
 	}
 	return x.call
 }

@@ -2,9 +2,12 @@ package read
 
 import (
 	"cmp"
+	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -35,6 +38,8 @@ const (
 	// hangUpTimeout limits a read whose client has closed its side of the connection. Such a client may still
 	// wait for the reply.
 	hangUpTimeout = 5 * time.Second
+	// maxRetryPause is the longest pause before a read that has lacked memory runs again.
+	maxRetryPause = 20 * time.Millisecond
 	// pinnedKeyBytes is the memory of a pinned key, in addition to store.Pinned.Copied.
 	pinnedKeyBytes = 192
 	// visitedKeyBytes is the memory that each key of the request needs during the pinning, also an absent one.
@@ -117,7 +122,7 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 	l.began = time.Now()
 	l.bundled = r.IsBundle()
 	l.service.Background.Go(func() {
-		l.runCommands(r)
+		l.runWhenBuffersAllow(r)
 		out.Runs.Time += time.Since(l.began)
 		l.release()
 		l.reportMisses()
@@ -128,6 +133,24 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 		out.Charge(l.account)
 		out.Done()
 	})
+}
+
+// runWhenBuffersAllow runs the commands, and runs them again if their reply had to wait for buffers.
+func (l *longRead) runWhenBuffersAllow(r *request.Request) {
+	l.runCommands(r)
+	if l.out.Err != request.ErrBuffersShort {
+		return
+	}
+	ctx, cancel := context.WithTimeout(l.service.Ctx, request.MaxBufferWait)
+	defer cancel()
+	for l.out.Err == request.ErrBuffersShort && l.whyStop() == nil && ctx.Err() == nil {
+		l.releaseSemaphore()
+		// The random pause keeps concurrent reads from failing each other again.
+		if timeutil.Sleep(ctx, rand.N(maxRetryPause)) && l.account.AwaitBuffers(ctx, l.memory.lacked) {
+			l.out.Err = nil
+			l.runCommands(r)
+		}
+	}
 }
 
 // chargeReply charges the replies that a transaction has collected so far, or stops the read. A command charges

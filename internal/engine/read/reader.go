@@ -12,6 +12,8 @@ type Service struct {
 	*dataset.Dataset
 	Absences Absences
 
+	replies replyStats
+
 	// longReadSemaphore has one element for each long read that is using its time slice: see long.go.
 	longReadSemaphore chan struct{}
 	// longStepSemaphore replaces longReadSemaphore for a single step that exceeds a time slice, such as one match

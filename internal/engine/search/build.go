@@ -187,13 +187,13 @@ func (x *localIndex) progress() float64 {
 func (x *localIndex) ceiling() int64 {
 	usage := x.data.Memory
 	own := x.bytes()
-	wasAdmitted := x.wasAdmitted()
-	if budget := usage.Budget(); wasAdmitted && budget.Limited() {
+	if x.wasAdmitted() {
+		budget := usage.Budget()
 		// The limit may have been lowered since the writes, so their index may use the rest of the budget.
 		affordable := usage.Data() + (budget.Size()-budget.Used())/2
 		return max(memory.Ceiling(usage), min(affordable, usage.HighestLimit()/4*5))
 	}
-	if wasAdmitted || x.deservesEviction() {
+	if x.deservesEviction() {
 		return memory.Ceiling(usage)
 	}
 	// A new index stops early enough that no write is refused or delayed for it.

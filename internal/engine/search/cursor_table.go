@@ -19,9 +19,8 @@ import (
 type cursorTable struct {
 	buffers *budget.Budget
 
-	mu    sync.Mutex
-	byID  map[uint64]*cursor // guarded by mu, like the cursors themselves
-	bytes int                // guarded by mu
+	mu   sync.Mutex
+	byID map[uint64]*cursor // guarded by mu, like the cursors themselves
 }
 
 // cursor has the rows that follow the first page of an FT.AGGREGATE.
@@ -48,8 +47,8 @@ const (
 func hashOfNode(id ring.NodeID) uint64 { return uint64(crc32.ChecksumIEEE(id[:]) % (1 << nodeBits)) }
 
 // errCursorMemory is shared, so never change it.
-var errCursorMemory = resp.Err("cursors may use half of buffer-limit: narrow the query, " +
-	"delete unused cursors with FT.CURSOR DEL, or raise the limit")
+var errCursorMemory = resp.Err("there is no memory left for another cursor: narrow the query, " +
+	"delete unused cursors with FT.CURSOR DEL, or raise buffer-limit or the server's memory")
 
 // open adds a cursor, and returns its id.
 func (t *cursorTable) open(c *cursor, self ring.NodeID) (id uint64, err error) {
@@ -61,11 +60,9 @@ func (t *cursorTable) open(c *cursor, self ring.NodeID) (id uint64, err error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if int64(t.bytes+c.bytes) > t.buffers.Base()/2 {
+	if !t.buffers.Pool.Take(c.bytes) {
 		return 0, errCursorMemory
 	}
-	t.buffers.Add(c.bytes) // the round is about to give back its charge for the same rows
-	t.bytes += c.bytes
 	for id == 0 || t.byID[id] != nil {
 		id = hashOfNode(self)<<randomBits | rand.Uint64N(1<<randomBits)
 	}
@@ -74,8 +71,7 @@ func (t *cursorTable) open(c *cursor, self ring.NodeID) (id uint64, err error) {
 }
 
 func (t *cursorTable) deleteLocked(id uint64) {
-	t.bytes -= t.byID[id].bytes
-	t.buffers.Give(t.byID[id].bytes)
+	t.buffers.Pool.Give(t.byID[id].bytes)
 	delete(t.byID, id)
 }
 

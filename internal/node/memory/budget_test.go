@@ -15,7 +15,7 @@ func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
 	const limit = 40 << 20
 	for policy, evicts := range map[string]bool{"noeviction": false, "allkeys-random": true} {
 		synctest.Test(t, func(t *testing.T) {
-			budget := footprint.NewBudget(90 << 20)
+			budget := footprint.NewBudget(90<<20, footprint.HostProcess{})
 			n := newFakeNode(t, limit)
 			n.Usage.Within(budget)
 			n.Evictor.SetEviction(policy)
@@ -47,7 +47,7 @@ func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
 
 func TestIntake_RefusesNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
 	const limit = 4 << 20
-	budget := footprint.NewBudget(90 << 20)
+	budget := footprint.NewBudget(90<<20, footprint.HostProcess{})
 	n := newFakeNode(t, limit)
 	n.Usage.Within(budget)
 	budget.AddTables(budget.Size() + 1)

@@ -20,7 +20,7 @@
 //	1,056 MiB  limit + slack      writes wait for the evictor, or help it
 //	1,280 MiB  the ceiling        no single write, and no copy for a split, may lead above it
 //
-// In a container, the budget of the process (package footprint) can lower the ceiling, make writes wait, and
+// The budget of the process (package footprint) can lower the ceiling, make writes wait, and
 // at last lower the limit itself: see [Limiter.Maintain].
 //
 // A write that adds data passes these checks, in this order. A new check belongs into one of these functions:

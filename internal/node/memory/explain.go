@@ -25,8 +25,8 @@ func (l *Limiter) Explain() string {
 	state += fmt.Sprintf(" (%.1f MiB used, memory limit %.1f MiB)", float64(usage.Data())/mib, float64(usage.Limit())/mib)
 
 	advice := "raise memory-limit"
-	if budget := usage.Budget(); l.Lowered() || (budget.Limited() && usage.Limit() >= budget.MaxData()) {
-		advice = "give the container more memory (a higher memory-limit would not help)"
+	if l.Lowered() || usage.Limit() >= usage.Budget().MaxData() {
+		advice = "give the container or machine more memory (a higher memory-limit would not help)"
 	}
 	if indexes := usage.IndexBytes(); indexes > usage.Limit()/20 { // dropping smaller ones would hardly help
 		advice += fmt.Sprintf(", drop search indexes (%.1f MiB)", float64(indexes)/mib)
@@ -41,7 +41,7 @@ func (l *Limiter) Explain() string {
 	return state + ": " + advice + ", or delete keys ('vega-client memory' finds the biggest)"
 }
 
-// Lowered reports whether Maintain has lowered the limit, because the container is short of memory.
+// Lowered reports whether Maintain has lowered the limit, because the process is short of memory.
 func (l *Limiter) Lowered() bool { return l.Usage.Limit() < l.Usage.HighestLimit() }
 
 // FullPeer returns the name of another node whose full memory makes leaders refuse writes, or "".

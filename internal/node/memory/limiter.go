@@ -267,10 +267,7 @@ const (
 // short all the same, it lowers the limit. A cache then evicts, and any other node refuses writes.
 func (l *Limiter) Maintain(ctx context.Context) {
 	budget := l.Usage.Budget()
-	var ticks <-chan time.Time
-	if budget.Limited() {
-		ticks = time.Tick(budgetTick)
-	}
+	ticks := time.Tick(budgetTick)
 	for shortTicks := 0; ; {
 		select {
 		case <-ctx.Done():

@@ -118,7 +118,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 // does not apply, because the partition may have no other way to a majority.
 func (r *Receiver) hasRoomForOffer(p *partition.Partition, bytes int64) bool {
 	budget := r.store.Memory.Budget()
-	if !budget.Limited() || budget.Used()+bytes <= budget.Size() {
+	if budget.Used()+bytes <= budget.Size() {
 		return true
 	}
 	r.store.Logger.Warn("a new partition does not fit into this node's container; give it more memory",

@@ -110,7 +110,7 @@ func TestLocalGroups_DoNotWaitForALoopThatHasEnded(t *testing.T) {
 
 func TestScheduler_InAContainerSavesShrunkPartitionsBeforeGrownOnes(t *testing.T) {
 	files := begunStore(t)
-	files.Memory.Within(footprint.NewBudget(256 << 20))
+	files.Memory.Within(footprint.NewBudget(256<<20, footprint.HostProcess{}))
 	resize := func(number, bytes int) {
 		entry := command.AppendPut(command.Begin(nil), []byte("key"), make([]byte, bytes), command.PutOp{})
 		part := partition.Part{Partition: files.Partitions.Partitions()[number], Entry: entry}

@@ -105,9 +105,9 @@ func (s *Store) SetNewest(group uint32, index uint64) {
 	s.groups[group].savedBytes.Store(s.dataBytes(group))
 }
 
-// dataBytes returns the size of a partition's data, if the node is in a container. Otherwise it returns 0.
+// dataBytes returns the size of a partition's data, or zero if the group is not an open partition.
 func (s *Store) dataBytes(group uint32) int64 {
-	if group == 0 || !s.Memory.Budget().Limited() || !s.Partitions.OfGroup(group).IsOpen() {
+	if group == 0 || !s.Partitions.OfGroup(group).IsOpen() {
 		return 0
 	}
 	return s.Partitions.OfGroup(group).Table.Stats().Data

@@ -143,12 +143,9 @@ func (s *Splitter) saveLater(parent, child *partition.Partition) {
 	})
 }
 
-// saveParent writes a snapshot without the moved keys, if the node is in a container. Until then, a restart would load
+// saveParent writes a snapshot without the moved keys. Until then, a restart would load
 // these keys with the parent, so their memory stays reserved.
 func (s *Splitter) saveParent(parent *partition.Partition) {
-	if !s.Partitions.Memory.Budget().Limited() {
-		return
-	}
 	for parent.Splits.LogNeeded() || parent.Splits.HasMovedKeys() {
 		if !timeutil.Sleep(s.Context, longPause) {
 			return

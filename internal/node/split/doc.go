@@ -36,7 +36,7 @@
 //     the only phase in which the moved keys are unavailable.
 //  4. Save. The child executes writes, and the node writes the child's first snapshot in the background.
 //  5. End. An applied entry after i proves that a majority has the child. When the parent has also deleted the
-//     moved keys from its table, it may write snapshots again. In a container, the node saves it immediately.
+//     moved keys from its table, it may write snapshots again. The node saves it immediately.
 //     Phases 4 and 5 overlap, and delay writes only while memory is short.
 //
 // The child inherits the parent's sessions. So a retry of a write that the parent has executed gets the stored

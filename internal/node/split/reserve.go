@@ -57,7 +57,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	mayExceedLimit := func() bool { return s.blocksRepair(c) && need <= budget.Room() }
 	for warned := false; !s.fits(need) && !mayExceedLimit(); {
 		if time.Since(measuredAt) >= measureEvery {
-			need = c.measure(ctx, budget.Limited())
+			need = c.measure(ctx)
 			measuredAt = time.Now()
 			continue
 		}
@@ -90,9 +90,6 @@ type pendingCopy struct {
 
 // update is called before each step of the copy.
 func (p *pendingCopy) update() {
-	if !p.budget.Limited() {
-		return
-	}
 	left := max(p.expected-p.child.Stats().Data, 0)
 	p.budget.AddTables(left - p.counted)
 	p.counted = left
@@ -110,9 +107,9 @@ func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 	})
 }
 
-// measure returns the bytes that the copies will take. Large collections take none, because both
-// tables share them. But a replica that lags or restarts copies them too, so the worst case includes them.
-func (c *earlyCopy) measure(ctx context.Context, worstCase bool) int64 {
+// measure returns the bytes that the copies can take. Both tables normally share large collections,
+// but these count too, because a replica that lags or restarts has to copy them.
+func (c *earlyCopy) measure(ctx context.Context) int64 {
 	var moves func(key []byte) bool
 	c.parent.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
 	table := c.parent.Table
@@ -120,9 +117,6 @@ func (c *earlyCopy) measure(ctx context.Context, worstCase bool) int64 {
 	add := func(e *store.Entry) {
 		bytes := int64(len(e.Key)+entryOverhead) + e.Bytes()
 		all += bytes
-		if !worstCase {
-			bytes = int64(len(e.Key) + entryOverhead + len(e.Value))
-		}
 		if moves(e.Key) {
 			copied += bytes
 		}

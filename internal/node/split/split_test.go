@@ -227,7 +227,7 @@ func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
 
 func TestSplitter_InAContainerKeepsMemoryReservedUntilARestartWouldLoadEachKeyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFixtureWithin(t, footprint.NewBudget(256<<20))
+		f := newFixtureWithin(t, footprint.NewBudget(256<<20, footprint.HostProcess{}))
 		f.diskFull.Store(true)
 		f.step()
 		f.step()
@@ -245,7 +245,7 @@ func TestSplitter_InAContainerKeepsMemoryReservedUntilARestartWouldLoadEachKeyOn
 
 func TestSplitter_GivesUpItsCopyWhenTheBudgetIsExhausted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		budget := footprint.NewBudget(256 << 20)
+		budget := footprint.NewBudget(256<<20, footprint.HostProcess{})
 		f := newFixtureWithin(t, budget)
 		f.step()
 		budget.AddTables(budget.Size() - budget.Used() + 1)
@@ -260,7 +260,7 @@ func TestSplitter_GivesUpItsCopyWhenTheBudgetIsExhausted(t *testing.T) {
 
 func TestSplitter_EntriesWaitForTheMemoryOfMovedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		budget := footprint.NewBudget(256 << 20)
+		budget := footprint.NewBudget(256<<20, footprint.HostProcess{})
 		f := newFixtureWithin(t, budget)
 		mayDrop := make(chan struct{})
 		f.BeforeDrop = func(context.Context) { <-mayDrop }

@@ -68,3 +68,19 @@ func ExtensionOf(ctx context.Context) (e Extension, ok bool) {
 	e, ok = ctx.Value(extensionKey{}).(Extension)
 	return e, ok
 }
+
+type backpressureKey struct{}
+
+// WithBackpressure returns a context with which Forward calls wait before it retries a write whose
+// reply was too large for the partition's reply budget. wait blocks while the caller has no memory
+// for a large reply.
+func WithBackpressure(ctx context.Context, wait func(context.Context)) context.Context {
+	return context.WithValue(ctx, backpressureKey{}, wait)
+}
+
+// AwaitCaller calls the argument of WithBackpressure, if there is one.
+func AwaitCaller(ctx context.Context) {
+	if wait, ok := ctx.Value(backpressureKey{}).(func(context.Context)); ok {
+		wait(ctx)
+	}
+}

@@ -80,7 +80,7 @@ type Archive struct {
 // Memory is the memory usage of the data.
 type Memory struct {
 	UsedBytes     int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by data."`
-	LimitBytes    int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data: memory-limit, or less if the container has no room for it; 0: no limit."`
+	LimitBytes    int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data: memory-limit, or less if the memory budget has no room for it; 0: no limit."`
 	RefusedWrites uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Writes refused because of the memory limit."`
 
 	// The node's input for Resident: see store.Memory.
@@ -162,7 +162,7 @@ type Server struct {
 	Hits           uint64            `json:"hits_total" metric:"lookup_hits_total" help:"Reads that found their key."`
 	Misses         uint64            `json:"misses_total" metric:"lookup_misses_total" help:"Reads that did not find their key."`
 	Resident       Resident          `json:"resident_bytes"`
-	BudgetBytes    int64             `json:"budget_bytes" metric:"memory_budget_bytes" help:"Memory that the process may use in its container; 0: no container limit."`
+	BudgetBytes    int64             `json:"budget_bytes" metric:"memory_budget_bytes" help:"Memory that the process may use; 0 in an embedded node without a budget."`
 	FootprintBytes int64             `json:"footprint_bytes" metric:"memory_footprint_bytes" help:"Part of the memory budget that is in use or reserved."`
 	// CertificateExpiry has an entry for each port with TLS: "data", "peer".
 	CertificateExpiry map[string]time.Time `json:"certificate_expiry" metric:"tls_certificate_expiry_timestamp_seconds port" help:"Expiry time of the TLS certificate in use, by port."`

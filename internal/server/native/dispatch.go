@@ -96,6 +96,11 @@ const maxBatchTime = 100 * time.Millisecond
 
 // admitHeader checks the header of a request before its body is decoded.
 func (s *frontEnd) admitHeader(req *wire.Request) error {
+	if s.conn.Spare.Load() && !isForOperators(req.Op) {
+		if err := s.conn.AdmitOnSpare(); err != nil {
+			return err
+		}
+	}
 	switch {
 	case req.Flags&wire.FlagDeadline != 0 && req.DeadlineMs == 0:
 		return request.ErrDeadline
@@ -107,6 +112,11 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 		return s.authorizeOp(req.Op)
 	}
 	return nil
+}
+
+// isForOperators reports whether a spare connection may use an operation.
+func isForOperators(op wire.Op) bool {
+	return op == wire.OpPing || op == wire.OpStats || op == wire.OpTopology || op == wire.OpAdmin
 }
 
 func (s *frontEnd) serveOp(req *wire.Request) error {

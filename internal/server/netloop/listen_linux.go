@@ -115,9 +115,7 @@ func (l *loop) adopt(fd int) {
 	if idle := l.opts.Settings.Current().TCPKeepalive; idle != config.DefaultTCPKeepalive && remote != UnixPeer() {
 		setKeepalive(fd, idle) // after an error, the connection keeps the listener's options
 	}
-	if l.opts.Buffers != nil && l.opts.Buffers.InContainer() {
-		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentInKernel) // fails for Unix sockets
-	}
+	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentInKernel) // fails for Unix sockets
 	ses, refusal := l.opts.Host.Accept(c, remote, local)
 	if ses == nil && l.opts.TLS != nil { // the reason would cost a handshake
 		unix.Close(fd)

@@ -58,7 +58,7 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.completeDelivered()
-	if l.ses.State().Held < l.allowance.size() {
+	if !l.exceedsAllowance(l.ses.State().Held) {
 		l.ses.Resume()
 	}
 	l.flushLog()
@@ -74,12 +74,12 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	}
 	l.sending = len(out)
 	unread := l.unread(st)
-	l.ses.Unsent(Unsent{Bytes: unread, Enforce: unread > budget.Small})
+	l.ses.Unsent(Unsent{Bytes: unread, Refused: l.sending, Enforce: unread > budget.Small})
 	st = l.ses.State() // a limit may have ended the session
 	if st.Is(Abrupt) {
 		return nil, true
 	}
-	if l.unsent.len() > 0 || (st.Is(CanResume) && st.Held < l.allowance.size()) {
+	if l.unsent.len() > 0 || (st.Is(CanResume) && !l.exceedsAllowance(st.Held)) {
 		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
 	}
 	timeutil.Signal(l.more)
@@ -104,11 +104,14 @@ func (l *streamConn) send(out []byte) bool {
 		}
 		l.written.Add(int64(n))
 		out = out[n:]
+		if len(out) > 0 {
+			l.Do(func() { l.report(l.ses.State(), true) })
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sending = 0
-	l.ses.Unsent(Unsent{Bytes: l.unread(l.ses.State())})
+	l.report(l.ses.State(), true)
 	return true
 }
 

@@ -54,6 +54,8 @@ type attempts struct {
 	// unavailableErr is the last refusal before the worker took over, if the partition had no leader. If the
 	// worker then runs out of time, the client gets this error, which explains more than a timeout.
 	unavailableErr *wire.Error
+	// droppedBytes is the size of the last reply that chargeReply had no memory for.
+	droppedBytes int
 	// key is the idempotency key. It is zero if the Go client or a native client chooses the key.
 	key writeKey
 }
@@ -324,8 +326,18 @@ func (p *partitionRequest) Run() {
 		}
 	}
 	f.conn.awaitHandover(f.probeKeys)
-	p.sendBehindBulkJobs()
-	p.chargeReply()
+	for again := true; again; {
+		p.awaitBuffers(f.conn.ctx)
+		if p.droppedBytes > 0 { // otherwise the reply could be fetched and dropped again and again
+			f.conn.client.ChargeOutput(&p.charged, p.droppedBytes)
+		}
+		p.sendBehindBulkJobs()
+		p.chargeReply()
+		again = p.err == request.ErrBuffersShort && time.Now().Before(f.deadline)
+		if again {
+			p.dropReply()
+		}
+	}
 	f.conn.post(p)
 }
 
@@ -353,6 +365,7 @@ func (p *partitionRequest) send(deadline time.Time) {
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
+	ctx = rawclient.WithBackpressure(ctx, p.awaitBuffers)
 	wasAtCoordinator := p.goesToCoordinator()
 	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)
 	if f.waiter != nil && errors.Is(p.err, client.ErrCanceled) && !errors.Is(p.err, client.ErrUnknownOutcome) {
@@ -366,12 +379,33 @@ func (p *partitionRequest) send(deadline time.Time) {
 	}
 }
 
-// chargeReply counts a large reply against buffer-limit until the connection takes it.
+// chargeReply counts a large reply against buffer-limit until the connection takes it. The reply to
+// a write is always kept. If there is no memory for the reply to a read, the read is retried later.
 func (p *partitionRequest) chargeReply() {
-	account := p.parent.conn.client
-	if len(p.reply.Body) > request.SmallReplyBytes && !account.ChargeOutput(&p.charged, len(p.reply.Body)) {
+	f := p.parent
+	size := len(p.reply.Body)
+	isLargeRead := size > request.PromptReplyBytes && p.mayLimitReply() && len(f.members) == 0
+	isPaid := p.charged >= size // by this node's engine, or by Run
+	switch {
+	case isLargeRead && !isPaid && f.conn.client.ReplyMustWait(size):
 		p.dropReply()
-		p.err = request.ErrReplyDropped
+		p.err = request.ErrBuffersShort
+		p.droppedBytes = size
+	case size > request.SmallReplyBytes || p.charged > 0:
+		f.conn.client.ChargeOutput(&p.charged, size)
+	}
+}
+
+// awaitBuffers delays the next attempt of a worker while this process has no memory for its reply.
+// A write that may have been executed must not wait, because its reply is stored only for a few
+// seconds.
+func (p *partitionRequest) awaitBuffers(ctx context.Context) {
+	f := p.parent
+	mayHaveLargeReply := p.droppedBytes > 0 || (p.req.Writes() && !f.onlyShortWrites)
+	if mayHaveLargeReply && !p.mayHaveExecuted {
+		ctx, cancel := context.WithDeadline(ctx, f.deadline)
+		defer cancel()
+		f.conn.client.AwaitBuffers(ctx, p.droppedBytes) // after the deadline, the attempt reports the timeout
 	}
 }
 

@@ -56,12 +56,14 @@ func (p *partitionRequest) setReplyLimit() {
 	const most = 1 << 30
 	f := p.parent
 	p.req.Flags &^= wire.FlagReplyLimit
-	mayBeRefused := f.share > 0 && !p.req.Writes()
-	if mayBeRefused && (!f.hasTurn || len(f.members) > 0) {
+	if p.mayLimitReply() && (!f.hasTurn || len(f.members) > 0) {
 		p.req.Flags |= wire.FlagReplyLimit
 		p.req.ReplyLimit = uint32(min(int64(f.share)*int64(1+len(f.members)), most))
 	}
 }
+
+// mayLimitReply reports whether the request is a read that can be retried if its reply is too large.
+func (p *partitionRequest) mayLimitReply() bool { return p.parent.share > 0 && !p.req.Writes() }
 
 // replyLimitText is in the reply of a command that has exceeded a limit on its size. Read only.
 var replyLimitText = []byte(command.ErrReplyLimit.Text)

@@ -57,7 +57,8 @@ func mayBundle(r *request.Request, to route) bool {
 	case spec.Wait != nil, spec.Role == command.RoleRefused:
 		return false
 	case spec.Kind == command.KindWrite:
-		return r.Tracker == nil && !spec.NeedsLimits(args) && !returnsData(spec, args)
+		// Writes that return data stay out, because the replies of one log entry share a size limit.
+		return r.Tracker == nil && !spec.NeedsLimits(args) && !r.Commands[0].ReturnsData()
 	default:
 		return spec.Kind == command.KindRead
 	}
@@ -76,15 +77,6 @@ func readsOf(cmd *request.Command, to route) int {
 	}
 	keys := cmd.Spec.KeysOf(cmd.Args)
 	return keys.Len()
-}
-
-// returnsData reports whether the reply of a write can contain stored values. Such writes stay out of bundles,
-// because the replies of one log entry share a size limit.
-func returnsData(spec *command.Spec, args [][]byte) bool {
-	if spec.Tag == command.TagSet {
-		return slices.ContainsFunc(args[3:], func(option []byte) bool { return resp.EqualFold(option, "get") })
-	}
-	return spec.ReturnsData
 }
 
 // addToBundle adds a command to the bundle at the end of its queue, and defers its reply. It returns

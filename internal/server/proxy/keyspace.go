@@ -89,7 +89,7 @@ func (b *background) Run() {
 		b.later.W.Buf = nil
 		b.later.Err = clientError(err, b.forRESP)
 	}
-	b.later.Charge(b.conn.client)
+	b.later.ChargeListing(b.conn.client)
 	b.later.Done()
 }
 

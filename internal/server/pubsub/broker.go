@@ -35,6 +35,18 @@ type Message struct {
 	Key     []byte // the stored key that a notification is about; nil in other messages
 	After   uint64 // log position that must be safe before a client gets the message
 	Relayed bool   // a keyspace event of another node, only for clients that see the whole cluster
+
+	holders int32 // the number of queues that hold a message with sharedBytes; accessed atomically
+}
+
+// sharedBytes returns the memory that is charged once for all receivers of m. A small message is
+// charged to each receiver instead, which saves the contention on a shared counter.
+func (m *Message) sharedBytes() int {
+	const minSharedBytes = 4 << 10
+	if len(m.Payload) < minSharedBytes {
+		return 0
+	}
+	return len(m.Payload)
 }
 
 // Subscriber receives messages.

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 )
 
 // Connection is what this package needs from the session of a client. Its methods must not block.
@@ -13,12 +12,11 @@ type Connection interface {
 	ID() uint64
 	// User returns the user with its present rights; nil: not logged in.
 	User() *auth.User
-	// Account is charged with subscriptions and prefixes.
-	Account() *budget.Account
-	// Queue charges the bytes of a message that has to wait. If it returns false, the message is
-	// dropped and the connection is being closed. Dequeue returns the bytes.
-	Queue(bytes int) bool
-	Dequeue(bytes int)
+	// Queue counts a message that has to wait. Of its bytes, shared are charged elsewhere, once for
+	// all receivers. If Queue returns false, the message is dropped and the connection is being
+	// closed. Dequeue reverses Queue.
+	Queue(bytes, shared int) bool
+	Dequeue(bytes, shared int)
 	// Wake makes the connection's goroutine call WriteMessages and WriteInvalidations soon.
 	Wake()
 	// Wrote reports bytes of messages in the output. They must not be sent before the log is safe up
@@ -48,9 +46,7 @@ type Client struct {
 
 // NewClient returns the state of a connection. proxied is set for a client that sees a cluster as one server.
 func (h *Hub) NewClient(conn Connection, proxied bool) *Client {
-	c := &Client{hub: h, conn: conn, proxied: proxied}
-	c.subscriptions.memory.Open(h.subscribed)
-	return c
+	return &Client{hub: h, conn: conn, proxied: proxied}
 }
 
 // Reset ends all subscriptions and the tracking, and drops what waits.
@@ -58,8 +54,7 @@ func (c *Client) Reset() {
 	c.StopTracking()
 	c.unsubscribeFromAll()
 	c.releaseRelay()
-	_, size := c.takeMessages()
-	c.conn.Dequeue(size)
+	c.dequeue(c.takeMessages())
 	c.takeInbox()
 }
 

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -14,9 +14,9 @@ const (
 	// maxSubscriptionBytes limits the memory of one client's channels and patterns: about 100,000
 	// short names.
 	maxSubscriptionBytes = 32 << 20
-	// subscriptionShare: those of all clients take at most this part of buffer-limit, 1/4. They can
-	// stay for ever, and requests need the rest.
-	subscriptionShare = 4
+	// guaranteedSubscriptionBytes lets each connection have a few subscriptions even when other
+	// clients have filled the pool.
+	guaranteedSubscriptionBytes = 2 << 10
 	// subscriptionOverhead is about what a subscription takes beside its name.
 	subscriptionOverhead = 256
 )
@@ -25,17 +25,17 @@ const (
 var (
 	errTooManySubscriptions = resp.Errf(
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
-	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit")
+	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit or the memory budget")
 	errRouter      = resp.Err(
 		"a router has subscribers only for invalidations and keyspace events: subscribe at a node")
 )
 
 // subscriptions are the channels and patterns of a client.
 type subscriptions struct {
-	names  [kinds]map[string]struct{}
-	count  int
-	peak   int            // the greatest count since the maps were made
-	memory budget.Account // a part of Hub.subscribed
+	names [kinds]map[string]struct{}
+	count int
+	peak  int // the greatest count since the maps were made
+	bytes int // charged to the pool of client state
 }
 
 // Subscribed reports whether the client has a subscription.
@@ -72,7 +72,7 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 		return errRouter
 	case known:
 		return nil
-	case int64(size) > maxSubscriptionBytes-u.memory.Held():
+	case size > maxSubscriptionBytes-u.bytes:
 		return errTooManySubscriptions
 	case !c.reserve(size):
 		return errBufferLimit
@@ -147,19 +147,19 @@ func subscriptionBytes(kind Kind, name []byte) int {
 
 // reserve charges the memory of a subscription, and reports whether there was room.
 func (c *Client) reserve(size int) bool {
-	if !c.subscriptions.memory.Take(size) {
+	pool := &c.hub.buffers.Pool
+	if c.subscriptions.bytes+size <= guaranteedSubscriptionBytes {
+		pool.Add(size)
+	} else if !pool.Take(size) {
 		return false
 	}
-	if !c.conn.Account().Take(size) {
-		c.subscriptions.memory.Give(size)
-		return false
-	}
+	c.subscriptions.bytes += size
 	return true
 }
 
 func (c *Client) release(size int) {
-	c.subscriptions.memory.Give(size)
-	c.conn.Account().Give(size)
+	c.subscriptions.bytes -= size
+	c.hub.buffers.Pool.Give(size)
 }
 
 // shrink replaces the maps when most subscriptions have ended, because a map never gets smaller.
@@ -187,10 +187,18 @@ func (c *Client) Receive(m *Message) {
 		return
 	}
 	size := len(m.Name) + len(m.Channel) + len(m.Payload) + len(m.Key) + messageOverhead
-	if !c.conn.Queue(size) {
+	shared := m.sharedBytes()
+	if !c.conn.Queue(size, shared) {
 		return
 	}
 	c.mu.Lock()
+	if c.closed { // nobody would release the message
+		c.mu.Unlock()
+		return
+	}
+	if shared > 0 && atomic.AddInt32(&m.holders, 1) == 1 {
+		c.hub.buffers.Add(shared)
+	}
 	first := len(c.messages) == 0
 	c.messages = append(c.messages, m)
 	c.messageBytes += size
@@ -200,7 +208,7 @@ func (c *Client) Receive(m *Message) {
 	}
 }
 
-// takeMessages empties the queue. The caller passes size to Connection.Dequeue.
+// takeMessages empties the queue. The caller passes the results to dequeue.
 func (c *Client) takeMessages() (messages []*Message, size int) {
 	c.mu.Lock()
 	messages = c.messages
@@ -212,6 +220,26 @@ func (c *Client) takeMessages() (messages []*Message, size int) {
 	return messages, size
 }
 
+// dequeue releases the memory of the messages that takeMessages has returned.
+func (c *Client) dequeue(messages []*Message, size int) {
+	allShared := 0
+	for _, m := range messages {
+		shared := m.sharedBytes()
+		if shared > 0 && atomic.AddInt32(&m.holders, -1) == 0 {
+			c.hub.buffers.Give(shared)
+		}
+		allShared += shared
+	}
+	c.conn.Dequeue(size, allShared)
+}
+
+// QueuedBytes returns the size of the messages that WriteMessages would write.
+func (c *Client) QueuedBytes() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.messageBytes
+}
+
 // WriteMessages writes the messages that have arrived, if the user may receive them now.
 func (c *Client) WriteMessages(w *resp.Writer) {
 	messages, size := c.takeMessages()
@@ -219,7 +247,7 @@ func (c *Client) WriteMessages(w *resp.Writer) {
 		start := len(w.Buf)
 		w.Buf = slices.Grow(w.Buf, size) // in one step
 		after := c.writeMessages(w, messages)
-		c.conn.Dequeue(size) // only now, so that the limit covers them while they are copied
+		c.dequeue(messages, size) // only now, so that the limit covers them while they are copied
 		c.conn.Wrote(len(w.Buf)-start, after)
 	}
 	if cap(messages) <= keepMessages {

@@ -12,9 +12,6 @@ import (
 )
 
 const (
-	// trackingShare: a table takes at most this part of buffer-limit, 1/8. Above it, keys are
-	// invalidated although they have not changed, as with tracking-table-max-keys in Redis.
-	trackingShare = 8
 	// The memory of a key beside its name, and of each of its readers. A reader may be all that is
 	// left of a connection, so it counts with the size of its Tracker.
 	trackedKeyOverhead = 80
@@ -186,17 +183,30 @@ func (t *table) add(key string, reader *Tracker) {
 	}
 	t.readers[key] = append(known, reader)
 	t.charge(readerOverhead)
-	limit := int(t.buffers.Base() / trackingShare)
-	for other := range t.readers {
-		if t.bytes <= limit {
+	t.shrink(key)
+	if t.mustShrink() { // the readers of this key alone are too many
+		t.evict(key)
+	}
+}
+
+// mustShrink reports whether the table must give up keys. It is only a cache, and would grow until
+// the pool is full, so it yields as soon as all client state together takes half of the pool.
+// t.mu is held.
+func (t *table) mustShrink() bool {
+	pool := &t.buffers.Pool
+	return t.bytes > budget.Small && pool.Used() > pool.Limit()/2
+}
+
+// shrink invalidates keys other than keep although they have not changed, as Redis does at
+// tracking-table-max-keys. t.mu is held.
+func (t *table) shrink(keep string) {
+	for key := range t.readers {
+		if !t.mustShrink() {
 			return
 		}
-		if other != key {
-			t.evict(other)
+		if key != keep {
+			t.evict(key)
 		}
-	}
-	if t.bytes > limit { // the readers of this key alone are too many
-		t.evict(key)
 	}
 }
 
@@ -228,7 +238,7 @@ func (t *table) removeReaders(key string, remove func(*Tracker) bool) {
 // charge adds n bytes, which may be negative, to the size of the table. t.mu is held.
 func (t *table) charge(n int) {
 	t.bytes += n
-	t.buffers.Add(n)
+	t.buffers.Pool.Add(n)
 }
 
 // clear removes all keys. t.mu is held.

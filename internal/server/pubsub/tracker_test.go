@@ -41,13 +41,12 @@ type testConn struct {
 	w       resp.Writer
 }
 
-func (c *testConn) ID() uint64               { return 1 }
-func (c *testConn) User() *auth.User         { return auth.Everybody() }
-func (c *testConn) Account() *budget.Account { return &c.account }
-func (c *testConn) Queue(bytes int) bool     { return c.account.Take(bytes) }
-func (c *testConn) Dequeue(bytes int)        { c.account.Give(bytes) }
-func (c *testConn) Wake()                    {}
-func (c *testConn) Wrote(int, uint64)        {}
+func (c *testConn) ID() uint64                   { return 1 }
+func (c *testConn) User() *auth.User             { return auth.Everybody() }
+func (c *testConn) Queue(bytes, shared int) bool { return c.account.Take(bytes - shared) }
+func (c *testConn) Dequeue(bytes, shared int)    { c.account.Give(bytes - shared) }
+func (c *testConn) Wake()                        {}
+func (c *testConn) Wrote(int, uint64)            {}
 
 func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
 	buffers := budget.New(func() int64 { return 64 << 20 })

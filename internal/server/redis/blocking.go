@@ -273,7 +273,7 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	case request.IsBusy(reply.Err):
 		b.repeat = true
 		b.beginWaiting()
-		time.AfterFunc(session.RetryDelay, func() { b.signal(eventWoken) })
+		b.s.conn.AfterBusy(func() { b.signal(eventWoken) })
 	case reply.Err != nil:
 		b.fail(reply.Err)
 	case isNull && len(b.untried) > 0:

@@ -361,6 +361,7 @@ func infoErrorStats(s infoView, b *infoText) {
 }
 
 func infoMemory(s infoView, b *infoText) {
+	budgetBytes, footprintBytes := s.Budget.Report()
 	st := s.Local.Stats().Memory
 	m := s.memoryFigures()
 	resident := s.Resident(st)
@@ -392,8 +393,10 @@ func infoMemory(s infoView, b *infoText) {
 		"output_held", s.Unsent.Load(),
 		"buffers_used", s.Buffers.Used(),
 		"buffer_limit", s.Buffers.Limit(),
-		"memory_budget", s.Budget.Size(),
-		"memory_footprint", s.Budget.Used(),
+		"buffers_client_state", s.Buffers.Pool.Used(),
+		"buffers_client_state_limit", s.Buffers.Pool.Limit(),
+		"memory_budget", budgetBytes,
+		"memory_footprint", footprintBytes,
 		"resident_data", resident.Data,
 		"resident_retained", resident.Retained,
 		"resident_free", resident.Free,

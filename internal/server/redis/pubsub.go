@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -151,6 +150,8 @@ type subscriber struct {
 	client  *pubsub.Client
 	arrived session.PendingReply // runs writePushes on the session's goroutine
 	woken   atomic.Bool          // arrived is on its way
+
+	awaitsBuffers atomic.Bool // resume will be called
 }
 
 // pubsub returns the session's subscriptions and tracking, and creates them if necessary. It is
@@ -179,11 +180,9 @@ func (u *subscriber) User() *auth.User {
 	return u.s.conn.Login.LoadUser()
 }
 
-func (u *subscriber) Account() *budget.Account { return &u.s.conn.Account }
+func (u *subscriber) Queue(bytes, shared int) bool { return u.s.conn.Messages.Queue(bytes, shared) }
 
-func (u *subscriber) Queue(bytes int) bool { return u.s.conn.Messages.Queue(bytes) }
-
-func (u *subscriber) Dequeue(bytes int) { u.s.conn.Messages.Dequeue(bytes) }
+func (u *subscriber) Dequeue(bytes, shared int) { u.s.conn.Messages.Dequeue(bytes, shared) }
 
 func (u *subscriber) Wake() {
 	if !u.woken.Swap(true) {
@@ -203,7 +202,20 @@ func (u *subscriber) writePushes() {
 		return
 	}
 	u.client.WriteInvalidations(u.s.out)
+	// Until a message is copied to the output, all its receivers share one copy.
+	if size := u.client.QueuedBytes(); size > request.PromptReplyBytes && u.s.shared.ReplyMustWait(size) {
+		if !u.awaitsBuffers.Swap(true) {
+			u.s.conn.AfterBuffers(size, u.resume)
+		}
+		return
+	}
 	u.writeMessages()
+}
+
+// resume is called when there may be buffers for the messages that writePushes has left waiting.
+func (u *subscriber) resume() {
+	u.awaitsBuffers.Store(false)
+	u.Wake()
 }
 
 // writeMessages writes the messages of channels. While a script or transaction of the client runs,

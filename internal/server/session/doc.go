@@ -44,7 +44,8 @@
 // the limit.
 //
 // All memory of connections and scripts counts against one budget, the setting buffer-limit (buffers.go).
-// A request is charged before it is executed (memory.go).
+// A request is charged before it is executed (memory.go). A request whose reply does not fit waits
+// (backpressure.go), and connections themselves draw on the pool of client state (connections.go).
 //
 // # Concurrency
 //
@@ -62,5 +63,6 @@
 //   - No reply is sent before all writes that it depends on are safe. After an error of the log, nothing is
 //     sent.
 //   - Every accepted request is answered exactly once, or its connection is closed.
+//   - A shortage of buffers never drops the reply to a write while its client is reading.
 //   - A pipelined GET or SET allocates no memory; tests check this.
 package session

@@ -19,6 +19,7 @@ func TestClose_FreesTheBuffersOfASessionThatIsStillReferredTo(t *testing.T) {
 	}
 	s := &Session{Shared: &Shared{Buffers: budget.New(func() int64 { return 1 << 20 })}}
 	s.Meter.Counts = new(metrics.Counters)
+	s.Memory.session = s
 	s.Account.Open(s.Shared.Buffers)
 	s.Out.Buf = allocate("the output")
 	s.input.buf = allocate("the input")

@@ -59,7 +59,7 @@ func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 // buffer. Drivers call NextOutput after node.FlushLog, until it returns nil.
 func (s *Session) NextOutput() []byte {
 	out := s.takeSafe()
-	if s.Memory.Charged > 0 {
+	if s.Memory.Charged > 0 || s.Memory.output > 0 {
 		s.Memory.Recount() // the driver charges the output from now on
 	}
 	if len(s.Gate.late) > 0 {

@@ -11,6 +11,7 @@ type Memory struct {
 	Request int // the request that is being executed
 	waiting int // requests that have no reply yet
 	buffers int // the session's own buffers, at the last call of Needed
+	output  int // the part of buffers that is output, and counts in Shared.Unsent
 	Charged int // the part of the account that covers these and the transaction
 }
 
@@ -39,10 +40,22 @@ func (m *Memory) Needed() int {
 	s := m.session
 	parser, transaction := s.FrontEnd.Memory()
 	m.buffers = cap(s.input.buf) + parser + s.Queue.freeCount*pendingReplyBytes + s.State.BackendBytes
-	if len(s.Out.Buf) > freeBytes { // until the driver takes it
-		m.buffers += len(s.Out.Buf)
-	}
+	m.countOutput()
+	m.buffers += m.output
 	return m.Request + m.waiting + m.buffers + transaction - freeBytes
+}
+
+// countOutput counts a large output buffer among the unsent replies, until the driver takes it.
+func (m *Memory) countOutput() {
+	s := m.session
+	size := len(s.Out.Buf)
+	if size <= freeBytes || s.Closed() {
+		size = 0
+	}
+	if size != m.output {
+		s.countReplies(size - m.output)
+		m.output = size
+	}
 }
 
 // Covers reports whether the current request needs no call of Charge. transaction is as in

@@ -23,18 +23,20 @@ type UnreadMessages struct {
 	written atomic.Int64
 }
 
-// Queue charges a message of n bytes that is about to be queued. If it returns false, the
-// caller drops the message, and the connection is being closed. It is safe for concurrent use.
-func (m *UnreadMessages) Queue(n int) bool {
+// Queue counts a message of n bytes that is about to be queued, and charges the part that is not
+// shared with other receivers. If it returns false, the caller drops the message, and the
+// connection is being closed. It is safe for concurrent use.
+func (m *UnreadMessages) Queue(n, shared int) bool {
+	own := n - shared
 	s := m.session
 	switch waiting := m.Queued.Add(int64(n)) + m.written.Load(); {
 	case s.Disconnecting.Load():
 	case waiting > MaxUnreadMessages:
 		s.Shared.Disconnect(s, metrics.ClosedOutputLimit, slowSubscriber)
-	case s.Account.Take(n):
+	case s.Account.Take(own), shared > 0 && s.Account.TakeReserve(own):
 		return true
-	case waiting <= budget.Small: // a client that keeps up is not the cause of the shortage
-		s.Account.Add(n)
+	case waiting-int64(shared) <= budget.Small: // a client that keeps up is not the cause of the shortage
+		s.Account.Add(own)
 		return true
 	default:
 		s.Shared.Disconnect(s, metrics.ClosedBufferLimit, "the client's messages would exceed buffer-limit")
@@ -46,9 +48,9 @@ func (m *UnreadMessages) Queue(n int) bool {
 const slowSubscriber = "the client leaves 32 MiB of messages unread (SUBSCRIBE, MONITOR or CLIENT TRACKING)"
 
 // Dequeue returns the bytes that Queue has charged.
-func (m *UnreadMessages) Dequeue(n int) {
+func (m *UnreadMessages) Dequeue(n, shared int) {
 	if n > 0 {
-		m.session.Account.Give(n)
+		m.session.Account.Give(n - shared)
 		m.Queued.Add(-int64(n))
 	}
 }

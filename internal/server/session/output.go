@@ -3,7 +3,6 @@ package session
 import (
 	"fmt"
 
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
@@ -22,21 +21,15 @@ func (e *OutputError) Error() string {
 func (s *Session) ChargeOutput(held *int, now int) {
 	if *held != now {
 		s.Account.Add(now - *held)
-		s.Shared.Unsent.Add(int64(now - *held))
+		s.countReplies(now - *held)
 		*held = now
 	}
 }
 
-// exceedsBuffers reports whether buffer-limit is exceeded, and this connection has to give way: it
-// holds much, and evicting a larger one does not help. It is safe for concurrent use.
-func (s *Session) exceedsBuffers() bool {
-	held := s.Account.Held()
-	excess := s.Shared.excess()
-	if excess <= 0 || held <= budget.Small {
-		return false
-	}
-	// Evicted memory is freed later, so the excess needs a limit of its own.
-	return !s.Shared.evictAbove(held, excess) || excess > s.Shared.Buffers.Capacity()/8
+// countReplies records that the connection holds n more bytes of replies. n may be negative.
+func (s *Session) countReplies(n int) {
+	s.replyBytes.Add(int64(n))
+	s.Shared.Unsent.Add(int64(n))
 }
 
 // CheckOutput closes a connection if its client leaves too much output unread. held is the size of unsent
@@ -55,13 +48,7 @@ func (s *Session) CheckOutput(held int, progress bool) {
 // limitOutput closes the connection if it holds more unsent output than allowed.
 func (s *Session) limitOutput(held int) {
 	c := s.Shared.Live.Current()
-	switch {
-	case s.exceedsBuffers():
-		s.abrupt = true
-		s.Fail(metrics.ClosedBufferLimit,
-			fmt.Errorf("unread replies exceed buffer-limit or the container (%d bytes); this client holds %d",
-				s.Shared.Buffers.Capacity(), s.Account.Held()))
-	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
+	if c.OutputLimit > 0 && int64(held) > c.OutputLimit {
 		s.refuseOutput(&OutputError{
 			metrics.ClosedOutputLimit,
 			fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit),
@@ -111,16 +98,3 @@ func (s *Session) outputFull() bool {
 //
 //go:noinline
 func (s *Shared) pausesOutput(bytes int) bool { return bytes >= PauseOutput || s.LowOnBuffers() }
-
-// limitNewOutput ends the connection if its latest replies have exceeded buffer-limit. The reply to
-// a write cannot be refused, and an event loop serves many connections before it sends anything.
-func (s *Session) limitNewOutput() {
-	if len(s.Out.Buf) > budget.Small && s.Shared.excess() > 0 {
-		s.limitOutput(0)
-	}
-	if s.abrupt {
-		s.Out.Buf = nil
-		s.Gate.free = nil
-		s.Memory.Recount()
-	}
-}

@@ -27,6 +27,8 @@ type PendingReply struct {
 	Muted       bool // the client does not want the reply
 	cost        int  // memory of the request, see Charge
 	queuedBytes int  // size of a reply that waits for earlier ones
+	reserved    int  // the part of estimate that is charged
+	estimate    int  // the expected size of the reply: see admitWrite
 	Began       time.Time
 	parent      *otlp.Parent // trace that the command belongs to
 	SlowArgs    []string     // of the request, for SLOWLOG; nil: not remembered
@@ -55,7 +57,7 @@ func (w *PendingReply) Deliver() { w.s.Link.Deliver(w) }
 // reset prepares a pending reply for the next request.
 func (w *PendingReply) reset() {
 	buf := resp.Writer{Buf: w.Buf.Buf[:0], Proto: w.s.Out.Proto}
-	*w = PendingReply{s: w.s, Buf: buf, Note: w.Note}
+	*w = PendingReply{s: w.s, Buf: buf, Note: w.Note, estimate: noEstimate}
 	w.Reply.W = &w.Buf
 	w.Reply.Owner = w
 }
@@ -154,6 +156,7 @@ func (s *Session) endPending(w *PendingReply) {
 	s.Switched = s.Switched && q.Open > 0
 	s.Shared.InFlight.Add(-1)
 	s.ChargeOutput(&w.Reply.Charged, 0)
+	s.ChargeOutput(&w.reserved, 0)
 	w.Charge(-w.cost)
 	if cap(w.Buf.Buf) > request.SmallReplyBytes {
 		w.Buf.Buf = nil // nobody pays for it any more, and its request may still refer to w
@@ -181,7 +184,10 @@ func (s *Session) Complete(waits ...any) {
 		s.receive(delivered.(*PendingReply))
 	}
 	s.Drain()
-	s.flushBackends() // a reply may have started further requests
+	s.flushBackends()               // a reply may have started further requests
+	if len(s.Out.Buf) > freeBytes { // other connections may run before the driver takes the output
+		s.Memory.Recount()
+	}
 }
 
 // receive processes a delivered pending reply.
@@ -202,6 +208,7 @@ func (s *Session) receive(w *PendingReply) {
 // MarkDone marks a pending reply as done. The caller must call Drain.
 func (s *Session) MarkDone(w *PendingReply) {
 	w.Done = true
+	s.checkEstimate(w.estimate, len(w.Buf.Buf))
 	if w.Then != nil && !s.Closed() {
 		w.Then()
 	}
@@ -211,12 +218,21 @@ func (s *Session) MarkDone(w *PendingReply) {
 	case w == s.Queue.Head: // Drain emits it
 	case w.Reply.InOrder && s.unordered:
 		s.Queue.Push(w)
+	case s.isLargeFrame(w):
+		s.ChargeOutput(&w.Reply.Charged, cap(w.Buf.Buf))
+		s.Queue.Push(w)
 	case s.unordered:
 		s.emit(w, len(s.Out.Buf))
 	case len(w.Buf.Buf) > request.SmallReplyBytes:
 		s.Drain()
 		s.chargeQueuedReply(w)
 	}
+}
+
+// isLargeFrame reports whether a finished native reply must wait for space in the output. Many of
+// them can finish at the same time, and appending one to another would copy all earlier ones.
+func (s *Session) isLargeFrame(w *PendingReply) bool {
+	return s.unordered && len(w.Buf.Buf) > PauseOutput
 }
 
 // chargeQueuedReply counts a large reply if it has to wait for a slow earlier request.
@@ -239,11 +255,12 @@ func (s *Session) Drain() {
 	for q.Head != nil && q.Head.Done {
 		w := q.Head
 		start := len(s.Out.Buf)
+		needsSpace := w.Reply.InOrder || s.isLargeFrame(w)
+		if needsSpace && !s.Closed() && s.PauseIfOutputFull() {
+			q.stalled = true
+			break
+		}
 		if w.Reply.InOrder && !s.Closed() {
-			if s.PauseIfOutputFull() {
-				q.stalled = true
-				break
-			}
 			w.Reply.W = &s.Out
 			s.Out.Proto = w.Buf.Proto
 			if !w.Reply.Step.Resume(&w.Reply, s.Now) {
@@ -350,11 +367,11 @@ func (s *Session) Resume() {
 	s.consumeBuffered()
 }
 
-// RetryDelay is how long a request waits if its backend is busy.
-const RetryDelay = time.Millisecond
-
 // ResumeAfter stops the session for some time.
-func (s *Session) ResumeAfter(d time.Duration) {
+func (s *Session) ResumeAfter(d time.Duration) { time.AfterFunc(d, s.Suspend()) }
+
+// Suspend stops the session until resume is called, which is safe on any goroutine.
+func (s *Session) Suspend() (resume func()) {
 	s.Paused = true
 	timer := s.NewPendingReply() // it has no reply
 	if s.unordered {
@@ -364,7 +381,7 @@ func (s *Session) ResumeAfter(d time.Duration) {
 	} else {
 		s.Queue.Push(timer)
 	}
-	time.AfterFunc(d, timer.Deliver)
+	return timer.Deliver
 }
 
 // NewSignal returns a pending reply that is no request. Each Deliver lets the session's goroutine call run.

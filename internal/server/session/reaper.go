@@ -58,6 +58,7 @@ func (s *Shared) RunReaper() {
 	s.trimPool()
 	for range timeutil.Ticks(s.Ctx.Done(), reapEvery) {
 		s.trimPool()
+		s.Hub.Shrink()
 		s.reclaimBorrowed()
 		s.ReapAll(s.NowMs())
 		s.CheckLeaders()
@@ -65,8 +66,9 @@ func (s *Shared) RunReaper() {
 	}
 }
 
-// ReapAll calls Reap for all connections.
+// ReapAll closes stalled readers if buffers are short, and calls Reap for all connections.
 func (s *Shared) ReapAll(now int64) {
+	s.closeStalledReaders(now)
 	for _, ses := range s.Sessions.Open() {
 		s.Reap(ses, now)
 	}

@@ -45,6 +45,12 @@ type Session struct {
 	State request.ClientState
 	// Account is the connection's share of buffer-limit. Closing the connection returns all its bytes.
 	Account budget.Account
+	// replyBytes is the part of Account that holds replies.
+	replyBytes atomic.Int64
+	// evicted is set once the connection was told to close and free its requests: see evict.
+	evicted atomic.Bool
+	// Spare is set while the connection is only for operators: see connections.go.
+	Spare atomic.Bool
 	// Messages counts the Pub/Sub messages, invalidations and MONITOR lines that the client has not read.
 	Messages UnreadMessages
 	// Disconnecting is set once another goroutine has started to close the connection, and has logged the reason.
@@ -74,6 +80,11 @@ type Session struct {
 	Closing bool
 	// abrupt makes a closing session drop its remaining replies, because the client does not read them.
 	abrupt bool
+	// delay describes the request that waits for buffers: see backpressure.go.
+	delay struct {
+		since int64        // the time of its first attempt in unix ms; zero if no request waits
+		bytes atomic.Int64 // the size of its reply
+	}
 
 	// Execution: requests for data go to Backend.
 

@@ -117,9 +117,15 @@ type Shared struct {
 	Descriptors netloop.Descriptors
 	// Buffers counts the memory of all connections and scripts against buffer-limit. Memory that
 	// belongs to one connection is charged through Session.Account.
-	Buffers         *budget.Budget
-	BufferRefusals  atomic.Uint64 // counts the requests that have found Buffers used up
-	connectionBytes int           // see UseDriver
+	Buffers          *budget.Budget
+	BufferRefusals   atomic.Uint64 // counts the requests that have found Buffers used up
+	connectionBytes  int           // see UseDriver
+	bufferQueue      bufferQueue
+	repliesWaited    atomic.Bool  // a request has waited for buffers since the reaper last ran
+	underestimatedAt atomic.Int64 // in unix ms: see checkEstimate
+
+	sparesMu sync.Mutex
+	spares   []*Session // see connections.go; guarded by sparesMu
 
 	Counters         metrics.Counters
 	internalCounters metrics.Counters // of the console and of forwarding nodes, which are not part of the load
@@ -152,9 +158,10 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Descriptors: netloop.DivideDescriptors(netloop.DescriptorLimit()),
 		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }),
 	}
-	s.Buffers.Within(o.Budget, func() int64 { return o.Live.Current().BufferBase() })
+	leaveBudget := s.Buffers.Within(o.Budget, func() int64 { return o.Live.Current().BufferBase() })
 	s.Addr.Store(new(netip.AddrPort))
 	s.Ctx, s.Cancel = context.WithCancel(context.Background())
+	context.AfterFunc(s.Ctx, leaveBudget)
 	s.LoginLimiter = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock, s.noteLockout)
 	s.Hub = s.newHub()
 	s.DiscoveryHub = s.newHub()
@@ -236,14 +243,6 @@ func (o *Options) setDefaults() {
 // Draining reports whether Stop was called.
 func (s *Shared) Draining() bool { return s.Sessions.Closed() }
 
-// Admit adds a new connection, or returns why it is refused.
-func (s *Shared) Admit(from, to netip.AddrPort, l Link) (*Session, metrics.CloseReason) {
-	c := s.Live.Current()
-	return s.Sessions.Admit(from.Addr(), s.MaxConnections(c), c.MaxConnectionsPerAddress, func() *Session {
-		return s.newSession(l, from, to, &s.Counters)
-	})
-}
-
 // Remove frees the resources of a closed connection.
 func (s *Shared) Remove(ses *Session) {
 	ses.State.Closed.Store(true)
@@ -253,14 +252,14 @@ func (s *Shared) Remove(ses *Session) {
 	ses.FrontEnd.Close()
 	ses.Account.Close()
 	if s.Sessions.Leave(ses) {
-		s.Buffers.Give(s.connectionBytes)
+		s.Buffers.Pool.Give(s.connectionBytes)
 		ses.Meter.Traffic.Connections[ses.Status.Protocol.Load()].Add(-1)
 	}
 }
 
 // newSession makes the session of a new connection, and counts it in traffic.
 func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Counters) *Session {
-	s.Buffers.Add(s.connectionBytes)
+	s.Buffers.Pool.Add(s.connectionBytes)
 	traffic.Accepted.Add(1)
 	traffic.Connections[metrics.ProtocolUnknown].Add(1)
 

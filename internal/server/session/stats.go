@@ -6,8 +6,7 @@ import "github.com/prakashpandey/vegadb/internal/server/metrics"
 func (s *Shared) Stats() metrics.Stats {
 	st := s.Counters.Stats()
 	st.Addr = s.Addr.Load().String()
-	st.BudgetBytes = s.Budget.Size()
-	st.FootprintBytes = s.Budget.Used()
+	st.BudgetBytes, st.FootprintBytes = s.Budget.Report()
 	st.OutputBytes = s.Unsent.Load()
 	st.Blocked = s.CountBlocked()
 	if s.Engine != nil {

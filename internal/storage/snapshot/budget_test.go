@@ -28,7 +28,7 @@ func (v *interruptedView) Next(dst []store.Entry) []store.Entry {
 
 // writeDuringShortage writes a snapshot of 8 MB of zeros. Meanwhile the budget is exhausted, and all values change.
 func writeDuringShortage(t *testing.T, fs vfs.FS, spill store.Spill) (Info, error) {
-	budget := footprint.NewBudget(128 << 20)
+	budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
 	usage := store.NewMemory(0).Within(budget)
 	table := store.New(store.Options{Memory: usage, Stripes: 4})
 	defer table.Close()
@@ -128,7 +128,7 @@ func TestWrite_FailsIfTheViewCanNeitherGrowNorSpill(t *testing.T) {
 }
 
 func TestCancelsViews_LastsOnlyUntilTheViewIsClosed(t *testing.T) {
-	budget := footprint.NewBudget(128 << 20)
+	budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
 	usage := store.NewMemory(0).Within(budget)
 	table := store.New(store.Options{Memory: usage, Stripes: 4})
 	defer table.Close()

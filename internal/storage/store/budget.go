@@ -1,8 +1,6 @@
 package store
 
 import (
-	"cmp"
-
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
@@ -17,21 +15,18 @@ func (m *Memory) Within(budget *footprint.Budget) *Memory {
 func (m *Memory) Budget() *footprint.Budget { return m.budget }
 
 // HighestLimit returns the limit while the budget is not short.
-func (m *Memory) HighestLimit() int64 {
-	if !m.budget.Limited() {
-		return m.setting.Load()
-	}
-	most := m.budget.MaxData()
-	return min(cmp.Or(m.setting.Load(), most), most)
-}
+func (m *Memory) HighestLimit() int64 { return m.budget.CapDataLimit(m.setting.Load()) }
+
+// LimitedByBudget reports whether the budget, rather than the argument of SetLimit, decides the limit.
+func (m *Memory) LimitedByBudget() bool { return m.Limit() != m.setting.Load() }
 
 // affordableLimit returns the size of the data at which the budget would have a little room.
 //
-// Views count as if they were closed, because evicting keys would only move them into the views. And whatever else
-// takes the memory, the data may keep half of the budget.
+// Views count as if they were closed, because evicting keys would only move them into the views. Whatever else
+// takes the memory, the data may keep footprint.Budget.MinData.
 func (m *Memory) affordableLimit() int64 {
 	affordable := max(m.Used(), m.Data()) + m.budget.Room() - m.budget.Headroom()/8
-	return min(max(affordable, m.budget.Size()/2), m.HighestLimit())
+	return min(max(affordable, m.budget.MinData()), m.HighestLimit())
 }
 
 // LowerLimit sets the limit to what the budget can afford. It is the last resort, after compaction and waiting.
@@ -51,7 +46,7 @@ func (m *Memory) RestoreLimit() {
 // ViewLevel returns the level of the budget if views and deleted values take a good part of it. Otherwise it returns
 // Ample, because finishing or closing a view would not help.
 func (m *Memory) ViewLevel() footprint.Level {
-	if m == nil || !m.budget.Limited() || max(m.Used()-m.Data(), m.saved.Load()) < m.budget.Headroom()/8 {
+	if m == nil || max(m.Used()-m.Data(), m.saved.Load()) < m.budget.Headroom()/8 {
 		return footprint.Ample
 	}
 	if m.viewsLag() {

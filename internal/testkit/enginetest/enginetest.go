@@ -15,6 +15,7 @@ package enginetest
 
 import (
 	"bytes"
+	"context"
 	"testing"
 	"time"
 
@@ -182,6 +183,8 @@ func (deliver deliverer) Deliver() { deliver() }
 func (c *Client) State() *request.ClientState                  { return &c.state }
 func (c *Client) Take(n int) bool                              { return c.Account.Take(n) }
 func (c *Client) Give(n int)                                   { c.Account.Give(n) }
-func (*Client) ChargeOutput(*int, int) bool                    { return true }
+func (*Client) ChargeOutput(*int, int)                         {}
+func (*Client) ReplyMustWait(int) bool                         { return false }
+func (*Client) AwaitBuffers(context.Context, int) bool         { return true }
 func (*Client) CountCalls(*command.Spec, uint64, uint64, bool) {}
 func (*Client) PresentUser() *auth.User                        { return auth.Everybody() }

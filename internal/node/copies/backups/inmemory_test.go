@@ -14,7 +14,7 @@ import (
 
 // fullCache returns a Manager without a disk and without room in its budget. overwrite replaces its 4 MB of values.
 func fullCache(t *testing.T) (m *Manager, overwrite func()) {
-	budget := footprint.NewBudget(80 << 20)
+	budget := footprint.NewBudget(80<<20, footprint.HostProcess{})
 	m, _ = newManager(t)
 	m.Disk = nil
 	m.Partitions = newSet(t, store.NewMemory(0).Within(budget))

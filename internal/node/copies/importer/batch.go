@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"runtime/debug"
 	"slices"
 	"sync"
 
@@ -42,11 +41,6 @@ const (
 func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The garbage of decoded values is short-lived, and the tables are outside the heap. So few
-	// collections are enough, unless memory is limited.
-	if i.Memory.Limit() == 0 {
-		defer debug.SetGCPercent(debug.SetGCPercent(1000))
-	}
 	// The batches of all partitions become full at about the same time. The queue can take all of
 	// them, so that no worker waits for the reader.
 	queued := len(i.tables) + 2*i.Workers
@@ -92,9 +86,7 @@ func (i *job) divide(
 	if i.Memory.Limit() > 0 {
 		r.PartBytes = share
 	}
-	if i.Memory.Budget().Limited() {
-		r.Admit = i.admitValue
-	}
+	r.Admit = i.admitValue
 	var key []byte
 	for ctx.Err() == nil && r.Next() {
 		if keys == 0 {
@@ -135,12 +127,12 @@ func (i *job) divide(
 	return keys, r.Err()
 }
 
-// admitValue returns an error if the container has no room for a value in a buffer and in its table.
+// admitValue returns an error if the memory budget cannot hold a value in a buffer and in its table.
 func (i *job) admitValue(bytes int64) error {
 	budget := i.Memory.Budget()
-	if budget.Limited() && i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
-		return fmt.Errorf("the container's memory limit has no room for two copies of this value (%d MiB or more); "+
-			"raise that limit for the import", bytes>>20)
+	if i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
+		return fmt.Errorf("the memory budget has no room for two copies of this value (%d MiB or more); "+
+			"give the container or machine more memory for the import", bytes>>20)
 	}
 	return nil
 }

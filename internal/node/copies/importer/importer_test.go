@@ -166,7 +166,7 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 func TestRun_NamesTheValueForWhichTheContainerHasNoRoom(t *testing.T) {
 	for bytes, fits := range map[int]bool{4 << 20: true, 19 << 20: false} {
 		o, _ := target(t, 0)
-		o.Memory.Within(footprint.NewBudget(56 << 20))
+		o.Memory.Within(footprint.NewBudget(56<<20, footprint.HostProcess{}))
 		_, err := Run(t.Context(), rdbSourceOf(t, 1, &rdb.Value{Text: make([]byte, bytes)}), o)
 		refused := strings.Contains(fmt.Sprint(err), `"key0": the container's memory limit`)
 		if fits != (err == nil) || fits == refused {

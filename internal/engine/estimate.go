@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// maxEstimatedKeys limits the lookups of EstimateReply.
+const maxEstimatedKeys = 16
+
+// EstimateReply implements request.Engine. It estimates the size of the stored values that a write
+// such as LPOP will return, from the average element of each key in this node's replicas. Scripts
+// and keys without a local replica count as zero.
+func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
+	lookups := 0
+	add := func(key []byte, count int) (more bool) {
+		bytes += e.bytesOfElements(key, count)
+		lookups++
+		return lookups < maxEstimatedKeys
+	}
+	for i := range r.Ops {
+		if op := &r.Ops[i]; op.ReturnsOld() && !add(op.Key, 1) {
+			return bytes
+		}
+	}
+	for i := range r.Commands {
+		c := &r.Commands[i]
+		if !c.ReturnsData() && !c.Spec.IsLookup() {
+			continue
+		}
+		count := requestedCount(c)
+		keys := c.KeyList()
+		for key := range keys.All {
+			if !add(key, count) {
+				return bytes
+			}
+		}
+	}
+	return bytes
+}
+
+// requestedCount returns how many elements a command asks for: the number after COUNT, or else the
+// last argument, as in LPOP key 10.
+func requestedCount(c *request.Command) int {
+	if !c.Spec.NeedsLimits(c.Args) {
+		return 1
+	}
+	text := c.Args[len(c.Args)-1]
+	for i, arg := range c.Args[:len(c.Args)-1] {
+		if resp.EqualFold(arg, "count") {
+			text = c.Args[i+1]
+		}
+	}
+	count, _ := strconv.Atoi(string(text))
+	return max(count, 1)
+}
+
+// bytesOfElements returns the size of a string, or of count average elements of a collection.
+func (e *Engine) bytesOfElements(key []byte, count int) int {
+	p := e.Partition(key)
+	if !p.IsOpen() {
+		return 0
+	}
+	stripe, h := p.Table.LockKey(key)
+	defer stripe.Unlock()
+	var entry store.Entry
+	if !stripe.Find(h, key, &entry) {
+		return 0
+	}
+	if store.IsBlob(entry.Kind) {
+		return int(entry.Bytes())
+	}
+	var elements store.Collection
+	elements.View(&entry)
+	n := max(elements.Len(), 1)
+	return int(entry.Bytes()) / n * min(count, n)
+}

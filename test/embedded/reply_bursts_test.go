@@ -1,0 +1,147 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// The replies to one burst are three times as large as buffer-limit.
+const (
+	burstJobBytes = 600 << 10
+	burstWorkers  = 40
+)
+
+// onEveryRoute runs a test at a standalone node, at each node of a cluster, and at a router. All have
+// small buffers.
+func onEveryRoute(t *testing.T, test func(t *testing.T, addr string)) {
+	settings := func(c *vegadb.Config) {
+		useSmallBuffers(&c.Server)
+		c.ProxyTimeout = time.Minute
+	}
+	bubble.Run(t, "standalone", func(t *testing.T) { test(t, vegadbtest.Start(t, settings).Addr()) })
+	bubble.Run(t, "cluster", func(t *testing.T) {
+		for _, addr := range vegadbtest.StartCluster(t, 3, settings).Addrs()[:2] {
+			test(t, addr)
+		}
+	})
+	bubble.Run(t, "router", func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, settings)
+		test(t, inprocess.StartRouter(t, cluster.Addrs(), func(r *config.Router) {
+			useSmallBuffers(&r.Front)
+			r.RequestTimeout = time.Minute
+		}).Addr())
+	})
+}
+
+func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
+	t.Parallel()
+	// Each kind stores a job at a key, and has the commands that remove it.
+	kinds := []struct{ store, remove string }{
+		{"RPUSH #", "LPOP #"},
+		{"RPUSH #", "BRPOP # 0"},
+		{"RPUSH #", "LMPOP 1 # LEFT COUNT 5"},
+		{"RPUSH #", "MULTI;LINDEX # 0;DEL #;EXEC"},
+		{"RPUSH #", "EVAL return(redis.call('LPOP',KEYS[1])) 1 #"},
+		{"SADD #", "SPOP #"},
+		{"ZADD # 1", "ZPOPMIN #"},
+		{"SET #", "GETDEL #"},
+	}
+	onEveryRoute(t, func(t *testing.T, addr string) {
+		rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+		admin := resptest.Dial(t, addr)
+		job := strings.Repeat("j", burstJobBytes)
+		requests := make([][]string, burstWorkers)
+		for i := range requests {
+			kind := kinds[rng.IntN(len(kinds))]
+			key := fmt.Sprint("job", i)
+			admin.Do(strings.ReplaceAll(kind.store, "#", key), job)
+			requests[i] = strings.Split(strings.ReplaceAll(kind.remove, "#", key), ";")
+		}
+		replies := make([]string, burstWorkers)
+		var workers sync.WaitGroup
+		for i, lines := range requests {
+			conn := resptest.Dial(t, addr)
+			workers.Go(func() {
+				for _, line := range lines {
+					conn.Send(strings.Fields(line))
+				}
+				time.Sleep(time.Second) // all replies are due before the first one is read
+				replies[i] = conn.ReceiveN(len(lines))[len(lines)-1]
+			})
+		}
+		workers.Wait()
+		for i, reply := range replies {
+			// A script or transaction that gets no memory may fail, but then it has no effect.
+			mayFail := len(requests[i]) > 1 || strings.HasPrefix(requests[i][0], "EVAL")
+			received := strings.Contains(reply, job)
+			removed := admin.Int("DEL", fmt.Sprint("job", i)) == 0
+			if received != removed || !(received || mayFail) {
+				t.Errorf("%q returned %.150q, and the job was removed: %v", requests[i], reply, removed)
+			}
+		}
+	})
+}
+
+func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
+	t.Parallel()
+	onEveryRoute(t, func(t *testing.T, addr string) {
+		conn := resptest.Dial(t, addr)
+		large := strings.Repeat("x", burstJobBytes)
+		conn.Want("+OK", "SET large", large)
+		conn.Want(1, "RPUSH small job")
+		for range burstWorkers / 2 {
+			stalled := resptest.Dial(t, addr)
+			defer stalled.Close()
+			stalled.SendAll("GET large", "GET large")
+		}
+		time.Sleep(time.Second)
+
+		began := time.Now()
+		conn.Want(nil, "GET absent")
+		conn.Want("job", "LPOP small")
+		conn.Want(0, `EVAL "return redis.call('DEL', KEYS[1])" 1 small`)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("small requests took %v beside clients that do not read", took)
+		}
+		conn.Want(large, "GET large")
+		if took := time.Since(began); took < netloop.StalledAfter/2 {
+			t.Errorf("a large read took only %v, want it to wait for the buffers of the stalled clients", took)
+		}
+	})
+}
+
+func TestBursts_ABroadcastReachesEverySubscriber(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.Start(t, func(c *vegadb.Config) { useSmallBuffers(&c.Server) }).Addr()
+		message := strings.Repeat("m", burstJobBytes)
+		var subscribers sync.WaitGroup
+		for range burstWorkers {
+			conn := resptest.Dial(t, addr)
+			conn.Do("SUBSCRIBE news")
+			subscribers.Go(func() {
+				time.Sleep(time.Second)
+				if got := conn.Receive(); !strings.Contains(got, message) {
+					t.Errorf("a subscriber got %.80q, want the message", got)
+				}
+			})
+		}
+		resptest.Dial(t, addr).Want(burstWorkers, "PUBLISH news", message)
+		subscribers.Wait()
+	})
+}
