@@ -13,7 +13,7 @@ import (
 
 // mayLinkAServer lists the packages whose default tests may contain a whole server. Each of them
 // adds several seconds to go test ./..., and runs again after nearly every edit.
-const mayLinkAServer = ". vegadbtest test/sixways cli/servercmd learn/..."
+const mayLinkAServer = ". vegadbtest test/sixways cli/clientcmd cli/servercmd learn/..."
 
 // defaultImports returns what each package imports without build tags, and what its tests import.
 func defaultImports(t *testing.T) (ofCode, ofTests map[string][]string) {

@@ -16,7 +16,8 @@
 // Words that are no command of the program go to the server as they are (redisflags.go), on one
 // connection in Redis's protocol (remote.go). A node of a cluster forwards the commands, and this package
 // routes nothing. Help, hints and completion come from the table of commands. The program's
-// own commands use the Go client.
+// own commands use the Go client. That includes PUT and DELETE (put.go), which take their arguments
+// and print their replies as Redis commands do.
 //
 // # Output
 //

@@ -1,5 +1,3 @@
-//go:build integration || long
-
 package clientcmd
 
 import (

@@ -52,6 +52,10 @@ func (a *app) redisCommand(ctx context.Context, words []string) error {
 
 // send sends a Redis command and prints its reply. It never repeats a command.
 func (a *app) send(ctx context.Context, words []string) error {
+	// Inside MULTI, the server must see and reject the command, so that EXEC fails as a whole.
+	if isNativeWrite(words[0]) && !a.remote.inMulti {
+		return a.sendNative(ctx, words)
+	}
 	// A person may have been idle during a restart of the server.
 	mayReconnect := a.prompting && a.remote.conn != nil && !a.remote.inTransaction()
 	if mayReconnect && a.remote.closedByServer() {

@@ -45,7 +45,7 @@ func TestRedisCommands_RunFromAScript(t *testing.T) {
 	w.run(t, "--timeout", "1m", "blpop", "none", "0.01").want(t, exitOK, "\n", "")
 	w.run(t, "incr", "user").want(t, exitError, "", "~vega-client: WRONGTYPE")
 	w.run(t, "--json", "incr", "user").want(t, exitError, "", `~{"error":{"exit":1,"status":"WRONGTYPE"`)
-	w.run(t, "put", "k", "v").want(t, exitError, "", "~did you mean set?")
+	w.run(t, "rm", "k").want(t, exitError, "", "~did you mean del?")
 	w.run(t, "hget", "--help").want(t, exitOK, "~HGET key field", "")
 	w.run(t, "config", "get", "--help").want(t, exitOK, "~CONFIG GET", "")
 	w.run(t, "set", "k", "--help").want(t, exitUsage, "", "~write -- before the command")

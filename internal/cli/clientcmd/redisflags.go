@@ -132,6 +132,11 @@ func isRedisCommand(root *cobra.Command, words []string) bool {
 	return length == 2 && (subcommand(own, words[1]) == nil || words[1] != strings.ToLower(words[1]))
 }
 
+// isLiteral reports whether the words after a command's name are all arguments, and never flags.
+func isLiteral(root *cobra.Command, words []string) bool {
+	return isNativeWrite(words[0]) || isRedisCommand(root, words)
+}
+
 // hasArguments reports whether n words that are no flags follow the name of a command.
 func hasArguments(words []string, n int) bool {
 	isFlag := func(word string) bool { return strings.HasPrefix(word, "-") }
@@ -177,7 +182,7 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 	switch {
 	case len(words) == 0 || flags.ArgsLenAtDash() == 0:
 		return args, nil
-	case !isRedisCommand(root, words):
+	case !isLiteral(root, words):
 		parent := root
 		for i, word := range words {
 			if parent = subcommand(parent, word); parent == nil {

@@ -24,12 +24,15 @@ func newRoot(a *app) *cobra.Command {
 		Short:   "Command line client of VegaDB",
 		Version: version.Build(),
 		Long: `vega-client sends commands to a VegaDB node, cluster or router: every Redis command, in any
-case, and the commands below. Flags come before a Redis command. "help hset" describes one.
+case, and the commands below. Flags come before a Redis command, put and delete.
+"help hset" describes a command.
 
 Without a command it starts an interactive shell. If standard input is not a terminal, it runs
 the lines of standard input as commands.`,
 		Example: `  vega-client                               the shell
-  vega-client set greeting "hello, world"
+  vega-client put greeting "hello, world"
+  vega-client get greeting
+  vega-client delete greeting
   vega-client -h db1 -p 8342 --json hgetall user:1
   vega-client -x set photo < photo.jpg
   echo 'incr visits' | vega-client
@@ -75,7 +78,7 @@ the lines of standard input as commands.`,
 	a.bindOutput(flags)
 	flags.Bool("help", false, "describe the command") // without -h, which is the host
 	for group, commands := range map[string][]*cobra.Command{
-		groupData: {a.scanCommand(), a.changesCommand(), a.casCommand()},
+		groupData: append(a.nativeWrites(), a.scanCommand(), a.changesCommand(), a.casCommand()),
 		groupBulk: {
 			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(), a.promoteCommand(),
 			a.leadCommand(), a.benchCommand(), a.checkCommand(),

@@ -64,7 +64,7 @@ func (a *app) runLine(ctx context.Context, words []string) int {
 	}
 	code := exitOK
 	for i := 0; i < times && code == exitOK; i++ {
-		if strings.HasPrefix(words[0], "-") || !isRedisCommand(a.tree(), words) {
+		if strings.HasPrefix(words[0], "-") || !isLiteral(a.tree(), words) {
 			code = a.run(ctx, slices.Concat(flags, words))
 		} else if err := a.send(ctx, words); err != nil {
 			code = a.report(err)

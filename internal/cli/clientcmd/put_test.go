@@ -1,0 +1,48 @@
+package clientcmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+)
+
+func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := world{env: map[string]string{"VEGA_ADDR": inprocess.OneServer(t, 3)}}
+		for _, step := range []struct {
+			args, stdin string
+			code        int
+			out, err    string
+		}{
+			{args: "PUT city Lisbon", out: "OK\n"},
+			{args: "GET city", out: "Lisbon\n"},
+			{args: "-n 2 delete city", out: "0\n"},
+			{args: "DELETE city", out: "1\n"},
+			{args: "--json put -k -1", out: `"OK"` + "\n"},
+			{args: "get -k", out: "-1\n"},
+			{args: "-x put photo", stdin: "a\x00b", out: "OK\n"},
+			{args: "get photo", out: "a\x00b\n"},
+			{args: "put k", code: exitUsage, err: "~usage: put KEY VALUE"},
+			{args: "delete a b", code: exitUsage, err: "~usage: delete KEY"},
+			{args: "put k --json", code: exitUsage, err: "~write --json before the command"},
+			{args: "delete --help", out: "~vega-client delete KEY"},
+			{stdin: "put a --json\nGET a\nselect 1\nDELETE a\nhset a f v\ndelete a\n", out: "OK\n--json\nOK\n0\n1\n1\n"},
+			// The Redis protocol has no PUT, so the whole transaction fails.
+			{stdin: "multi\nset b 1\nput c 2\nexec\n", code: exitError, out: "OK\nQUEUED\n", err: "~EXECABORT"},
+			{args: "exists b c", out: "0\n"},
+		} {
+			w.stdin = step.stdin
+			w.run(t, strings.Fields(step.args)...).want(t, step.code, step.out, step.err)
+		}
+
+		w.run(t, "acl", "setuser", "reader", "on", "nopass", "~*", "+@read").want(t, exitOK, "OK\n", "")
+		w.stdin = "auth reader any\nput k v\n"
+		w.run(t).want(t, exitDenied, "OK\n", "~PERMISSION")
+
+		w.terminal = true
+		w.editor = &fakeEditor{lines: []string{`Put k "a b"`, "get k", "Delete k"}}
+		w.run(t, "--no-color").want(t, exitOK, "~OK\n\"a b\"\n(integer) 1\n", "")
+	})
+}
