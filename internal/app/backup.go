@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
 // connectCluster returns a client with the rights of a node.
@@ -37,5 +38,12 @@ func (n *Node) writeRDB(ctx context.Context, w io.Writer, entries bool) error {
 		return err
 	}
 	defer db.Close()
+	if entries { // SYNC has no way to warn its client
+		meta, _ := metadata.Read(ctx, db) // WriteRDB reports an unavailable cluster
+		if skipped := meta.UnknownToRedis(); len(skipped) > 0 {
+			n.logger.Warn("an RDB download contains metadata that only VegaDB loads: Redis and Valkey leave it out",
+				"first", skipped[0], "count", len(skipped))
+		}
+	}
 	return backup.WriteRDB(ctx, db, w, entries)
 }

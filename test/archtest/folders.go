@@ -27,7 +27,7 @@ var mayImport = map[string]string{
 
 	// The assembly of a node.
 	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
-		"tools/archive tools/memscan tools/undo types",
+		"tools/archive tools/memscan tools/metadata tools/undo types",
 
 	// Front ends. They reach the data through a request.Backend.
 	"server": "auth request server/metrics server/native server/netloop server/pubsub server/redis " +
@@ -129,6 +129,7 @@ var mayImport = map[string]string{
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
 	"tools/undo/putback": "tools/... client search/definitions",
+	"tools/metadata":     "client search/definitions",
 	"tools/redisconf":    "auth command types",
 	"tools/standby":      "tools/... auth client command changelog/... storage/snapshot storage/store types",
 

@@ -41,7 +41,7 @@ func leadGenerated(t *testing.T, program string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() {
-		ended <- lead.Serve(ctx, l, lead.Options{Client: db, Functions: (&redis.Server{Address: node.Addr()}).DumpFunctions, Tell: t.Logf})
+		ended <- lead.Serve(ctx, l, lead.Options{Client: db, Tell: t.Logf})
 	}()
 	defer func() { cancel(); <-ended }()
 

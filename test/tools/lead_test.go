@@ -41,7 +41,7 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 		defer work.Wait()
 		defer cancel()
 		work.Go(func() {
-			_ = lead.Serve(ctx, l, lead.Options{Client: open(first), Functions: first.DumpFunctions, Password: "secret", Tell: t.Logf})
+			_ = lead.Serve(ctx, l, lead.Options{Client: open(first), Password: "secret", Tell: t.Logf})
 		})
 
 		c, err := first.Dial(ctx)
@@ -124,7 +124,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		defer cancel()
 		told := make(chan string, 8)
 		tell := func(format string, args ...any) { told <- fmt.Sprintf(format, args...) }
-		work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Tell: tell}) })
+		work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Tell: tell}) })
 
 		conn, err := bubble.Dial(t, l.Addr().String())
 		must(err)
@@ -156,8 +156,13 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		must(err)
 		readUpTo("written meanwhile")
 
+		run(t, db, createIndex("late"))
+		_, err = node.Do(ctx, "FUNCTION", "LOAD", "#!lua name=late\nredis.register_function('f', function() end)")
+		must(err)
+		readUpTo("name=late")
+
 		must(conn.(interface{ CloseWrite() error }).CloseWrite())
-		for _, want := range []string{"now it follows", "has disconnected"} {
+		for _, want := range []string{"now it follows", `left out: the search index "late" of database 0`, "has disconnected"} {
 			if got := <-told; !strings.HasSuffix(got, want) {
 				t.Errorf("told %q, want %q", got, want)
 			}
@@ -183,7 +188,7 @@ func TestLead_EndsIfItsUserMayNotReadTheKeys(t *testing.T) {
 		replica.Go(func() {
 			_, _ = (&redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String()}).Sync(ctx, "", 0)
 		})
-		err = lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Tell: t.Logf})
+		err = lead.Serve(ctx, l, lead.Options{Client: db, Tell: t.Logf})
 		if !errors.Is(err, client.ErrPermission) {
 			t.Errorf("the error is %v", err)
 		}

@@ -5,6 +5,8 @@ package tools
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -108,7 +111,7 @@ func TestIndexes_SurviveTheRestoreOfAnOrdinaryKeyOfTheirName(t *testing.T) {
 	})
 }
 
-func TestIndexes_AreNotInTheChangeFeedOrADump(t *testing.T) {
+func TestIndexes_AreNoKeysInTheChangeFeedOrADump(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		n := startNode(t, 1)
@@ -123,8 +126,12 @@ func TestIndexes_AreNotInTheChangeFeedOrADump(t *testing.T) {
 		var dump bytes.Buffer
 		must(0, backup.WriteRDB(t.Context(), n.db, &dump, true))
 		if bytes.Contains(dump.Bytes(), []byte(database.IndexKeyName)) {
-			t.Errorf("the dump has the definitions: %q", dump.Bytes())
+			t.Errorf("the dump has the definitions as a key: %q", dump.Bytes())
 		}
+		file := filepath.Join(t.TempDir(), "dump.rdb")
+		must(0, os.WriteFile(file, dump.Bytes(), 0o600))
+		imported := vegadbtest.Start(t, func(c *vegadb.Config) { c.Import = file })
+		expectIndexes(t, inprocess.Open(t, client.Options{Addresses: []string{imported.Addr()}}), "after an import", "[b]")
 	})
 }
 

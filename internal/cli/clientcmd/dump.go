@@ -27,6 +27,9 @@ with key, value, version and expiry) or RDB, which Redis and Valkey load as thei
 It follows from the file's name or from --format. If the name ends in .gz or .zst, the file
 is compressed. FILE - is standard output.
 
+RDB also stores function libraries and search indexes, but only VegaDB loads the indexes.
+JSONL and --prefix store neither, and name each one that they leave out.
+
 The file appears only when it is complete. Entries that are written during the dump may or
 may not be in it. For the state of one moment, use vega-client backup.`,
 		Example: `  vega-client dump backup.jsonl.gz
@@ -57,7 +60,7 @@ may not be in it. For the state of one moment, use vega-client backup.`,
 	return cmd
 }
 
-// dumpFormat returns the format for a file. The default is JSONL, which stores everything.
+// dumpFormat returns the format for a file. The default is JSONL.
 func dumpFormat(name, file string) (loader.Format, error) {
 	f, err := loader.ParseFormat(name)
 	if f == loader.Auto {
@@ -98,10 +101,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 	if err != nil {
 		return err
 	}
-	if prefix == "" {
-		err = a.dumpFunctions(ctx, out)
-	}
-	if err != nil {
+	if err := a.dumpMetadata(ctx, db, out, prefix == ""); err != nil {
 		return errors.Join(err, out.Abort())
 	}
 	begin := a.Now()

@@ -35,21 +35,12 @@ machines reach needs one.`,
 			if err != nil {
 				return err
 			}
-			node, err := a.redisNode()
-			if err != nil {
-				return err
-			}
 			l, err := net.Listen("tcp", args[0])
 			if err != nil {
 				return err
 			}
 			a.notef("waiting for replicas on %s", l.Addr())
-			return lead.Serve(ctx, l, lead.Options{
-				Client:    db,
-				Functions: node.DumpFunctions,
-				Password:  password,
-				Tell:      a.notef,
-			})
+			return lead.Serve(ctx, l, lead.Options{Client: db, Password: password, Tell: a.notef})
 		},
 	}
 }

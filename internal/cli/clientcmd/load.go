@@ -189,10 +189,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		if warning := snapshot.File.Warning(); warning != "" {
 			a.note("warning:", warning)
 		}
-		for _, what := range snapshot.File.LeftOut {
-			a.note("left out:", what)
-		}
-		err = a.loadFunctions(ctx, snapshot.File.Libraries, !l.ifAbsent)
+		err = a.loadMetadata(ctx, db, snapshot.File, l)
 	}
 	return errors.Join(err, sumErr)
 }

@@ -11,7 +11,7 @@
 // # File
 //
 //	REDIS0011 or VALKEY080            the signature, with the version in decimal
-//	0xFA name value                   facts, such as the version of the server
+//	0xFA name value                   facts, such as the server's version or VegaDB's search indexes
 //	0xFE database                     the following keys belong to this database
 //	0xFB keys, expiring keys          sizes, for allocating
 //	0xFC expiry i64 | 0xFD expiry i32 of the next key: unix ms or s

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // Opcodes between the keys of a file.
@@ -82,6 +84,9 @@ type Reader struct {
 	Keys uint64
 	// Libraries are the sources of the functions that were read so far.
 	Libraries [][]byte
+	// Indexes holds the index definitions of each database that were read so far, or nil. Only files
+	// from VegaDB have them: see Writer.AddIndexes.
+	Indexes [database.Count][]byte
 	// LeftOut describes the data of modules outside of keys that was skipped so far, and names each
 	// search index.
 	LeftOut []string
@@ -373,6 +378,7 @@ func (r *Reader) between(code uint8) error {
 		if (name == "aof-base" || name == "aof-preamble") && value == "1" { // the second: before Redis 7
 			return ErrAppendOnly
 		}
+		r.readIndexes(name, value)
 		if name == "ctime" {
 			r.SavedAt, _ = strconv.ParseInt(value, 10, 64)
 		}

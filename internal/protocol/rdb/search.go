@@ -4,10 +4,39 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // searchModule is the type of the section in which Redis stores the definitions of its search indexes.
 const searchModule = "ft_index0"
+
+// indexesFact, followed by the number of a database, names the auxiliary field in which VegaDB
+// stores its own index definitions. Redis and Valkey ignore auxiliary fields that they do not know.
+const indexesFact = "vegadb-indexes-"
+
+// AddIndexes writes the index definitions of a database, in the encoding of package definitions.
+// Close reports any error.
+func (w *Writer) AddIndexes(db int, definitions []byte) {
+	name := strconv.AppendInt([]byte(indexesFact), int64(db), 10)
+	w.write(appendText(appendText([]byte{opFact}, name), definitions))
+}
+
+// readIndexes stores an auxiliary field in r.Indexes if AddIndexes wrote it.
+func (r *Reader) readIndexes(name, value string) {
+	number, ours := strings.CutPrefix(name, indexesFact)
+	if !ours {
+		return
+	}
+	db, err := strconv.ParseUint(number, 10, 8)
+	if err != nil || db >= database.Count || !strings.HasPrefix(value, database.DefinitionsMark) {
+		r.leaveOut("search indexes in an unknown format")
+		return
+	}
+	r.Indexes[db] = []byte(value)
+}
 
 // describeIndexes names each index in the items of that section, for Reader.LeftOut.
 //

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
 // ErrInterrupted means that Scan has passed on only a part of the entries.
@@ -59,10 +60,11 @@ func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) erro
 	w := rdb.NewWriter(out)
 	w.TrustKeys()
 	t := newTaker(db, nil, Options{})
+	var meta metadata.Set
 	var err error
 	if entries {
 		t.m, err = Scan(ctx, db, t.o, func(e Entry) error {
-			if !e.Typed && database.IsDefinitions(e.Key, e.Value) {
+			if !e.Typed && meta.Take(e.Key, e.Value) {
 				return nil
 			}
 			if !e.Typed {
@@ -74,8 +76,9 @@ func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) erro
 	} else {
 		err = t.addFunctions(ctx)
 	}
-	if err == nil && t.m.Functions != nil {
-		err = w.AddLibraries(t.m.Functions)
+	if err == nil {
+		meta.Libraries = t.m.LibrarySources()
+		err = meta.WriteRDB(w)
 	}
 	if err != nil {
 		return err

@@ -1,7 +1,7 @@
 // Package lead lets a Redis or Valkey follow VegaDB, as a replica follows its primary. So the old
 // server stays in step after a move, and people can go back to it.
 //
-//	err := lead.Serve(ctx, listener, lead.Options{Client: db, Functions: node.DumpFunctions, Password: secret})
+//	err := lead.Serve(ctx, listener, lead.Options{Client: db, Password: secret})
 //
 //	redis-cli replicaof <this host> <port>
 //
@@ -20,6 +20,8 @@
 //   - The changes of one key arrive in order. If a key changes faster than the replica reads, it
 //     gets the last value only.
 //   - Changes of several keys in a transaction can arrive one after the other.
+//   - Function libraries arrive within a few seconds. Search indexes are not copied, and Serve
+//     reports each of them.
 //
 // A replica that reconnects gets a new full copy. FLUSHDB, FLUSHALL and SWAPDB make it reconnect.
 package lead

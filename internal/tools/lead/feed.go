@@ -1,6 +1,7 @@
 package lead
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
 // feed sends a snapshot and then all changes, until an error occurs or ctx ends. psync is false if the
@@ -50,6 +52,7 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 			return context.Cause(ctx)
 		case <-ping:
 			r.send("PING")
+			r.followMetadata(ctx)
 		case <-queue.ready:
 			if err := r.sendChanges(ctx, queue.take()); err != nil {
 				return err
@@ -86,7 +89,7 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 		newWriter = rdb.NewValkeyWriter
 	}
 	w := newWriter(r.w)
-	if err := r.addFunctions(ctx, w); err != nil {
+	if err := r.addMetadata(ctx, w); err != nil {
 		return 0, err
 	}
 	for e, err := range loader.Entries(ctx, r.o.Client) {
@@ -115,14 +118,32 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 	return n, r.w.Flush()
 }
 
-// addFunctions adds the function libraries to a snapshot. A replica deletes its own when it loads the snapshot.
-func (r *replica) addFunctions(ctx context.Context, w *rdb.Writer) error {
-	all, err := r.o.Functions(ctx)
-	if err != nil {
-		r.o.Tell("functions are left out: %v", err)
-		return nil
+// addMetadata adds the metadata to a snapshot. A replica deletes its own libraries when it loads the snapshot.
+func (r *replica) addMetadata(ctx context.Context, w *rdb.Writer) error {
+	meta, unread := metadata.Read(ctx, r.o.Client)
+	r.tellLeftOut(append(unread, meta.UnknownToRedis()...))
+	r.libraries = meta.Libraries
+	return meta.WriteRDB(w)
+}
+
+// followMetadata polls for changes of the metadata, because a watch does not report them.
+func (r *replica) followMetadata(ctx context.Context) {
+	meta, unread := metadata.Read(ctx, r.o.Client)
+	r.tellLeftOut(append(unread, meta.UnknownToRedis()...))
+	if meta.Libraries != nil && !slices.EqualFunc(meta.Libraries, r.libraries, bytes.Equal) {
+		r.send("FUNCTION", "RESTORE", string(rdb.DumpLibraries(meta.Libraries)), "FLUSH")
+		r.libraries = meta.Libraries
 	}
-	return w.AddLibraries(all)
+}
+
+// tellLeftOut reports the missing items that it did not report the last time.
+func (r *replica) tellLeftOut(missing []string) {
+	for _, what := range missing {
+		if !slices.Contains(r.leftOut, what) {
+			r.o.Tell("replica %s: left out: %s", r.conn.RemoteAddr(), what)
+		}
+	}
+	r.leftOut = missing
 }
 
 // unixMs returns 0 for the zero time, which is before 1970.

@@ -26,8 +26,6 @@ type Options struct {
 	Client   *client.Client
 	Password string // that replicas must send (masterauth); "": none
 	Tell     func(format string, args ...any)
-	// Functions returns the function libraries of VegaDB, as FUNCTION DUMP does.
-	Functions func(context.Context) ([]byte, error)
 }
 
 // Serve accepts replicas until ctx ends, or until VegaDB refuses the user of Options.Client.
@@ -66,12 +64,16 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 
 // replica is a connection.
 type replica struct {
-	o        *Options
-	conn     net.Conn
-	w        *bufio.Writer
-	trusted  bool
-	valkey   bool // Valkey 9 or later, which has its own form of hashes whose fields expire
-	synced   bool
+	o       *Options
+	conn    net.Conn
+	w       *bufio.Writer
+	trusted bool
+	valkey  bool // Valkey 9 or later, which has its own form of hashes whose fields expire
+	synced  bool
+	// libraries are the function libraries that the replica has received.
+	libraries [][]byte
+	// leftOut describes the metadata that the replica lacks, as last reported to the user.
+	leftOut  []string
 	database int
 	loaded   chan struct{} // capacity 1; gets an element when the replica acknowledges something
 }

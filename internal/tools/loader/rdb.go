@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
 // RDBReader reads a snapshot file of Redis or Valkey.
@@ -69,14 +70,13 @@ func (w rdbWriter) Write(r *Record) error {
 	return w.w.Add(db, key, r.ExpireAt, payload)
 }
 
-// AddFunctions writes what FUNCTION DUMP has returned. Only rdb and valkey have room for it. Other
-// formats leave it out, and return the number of libraries.
-func (o *Output) AddFunctions(payload []byte) (leftOut int, err error) {
-	if w, ok := o.Writer.(rdbWriter); ok {
-		return 0, w.w.AddLibraries(payload)
+// AddMetadata writes the metadata if the format can store it, and reports whether it can.
+func (o *Output) AddMetadata(meta *metadata.Set) (stored bool, err error) {
+	w, ok := o.Writer.(rdbWriter)
+	if !ok {
+		return false, nil
 	}
-	libraries, err := rdb.RestoreLibraries(payload)
-	return len(libraries), err
+	return true, meta.WriteRDB(w.w)
 }
 
 // OldestRedis returns the first version of Redis that loads the output, if it is a snapshot that

@@ -132,7 +132,31 @@ func (i *job) divide(
 			full <- b
 		}
 	}
-	return keys, r.Err()
+	if err := r.Err(); err != nil {
+		return 0, err
+	}
+	return keys, direct.storeIndexes(r, keys == 0)
+}
+
+// storeIndexes stores the index definitions of a file that has been read to its end, as the hidden
+// keys of their databases. needsTables is true if the file had no keys.
+func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
+	for db, definitions := range r.Indexes {
+		if definitions == nil {
+			continue
+		}
+		if needsTables {
+			w.presize(0)
+			needsTables = false
+		}
+		key := database.IndexKey(db)
+		t := w.tables[w.Slots.Of(key)]
+		value := &rdb.Value{Text: definitions}
+		if err := w.types.Store(t, t.Hash(key), key, value, store.Meta{Version: Index}, w.Now); err != nil {
+			return fmt.Errorf("the search indexes of database %d: %w", db, err)
+		}
+	}
+	return nil
 }
 
 // admitValue returns an error if the container has no room for a value in a buffer and in its table.

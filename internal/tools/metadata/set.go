@@ -1,0 +1,112 @@
+package metadata
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/definitions"
+)
+
+// Set is the metadata of all databases of a cluster. The zero value is empty.
+type Set struct {
+	// Libraries holds the source code of each function library. After Read, it is nil only if the
+	// libraries could not be read.
+	Libraries [][]byte
+	// Indexes holds the encoded index definitions of each database, or nil if it has none.
+	Indexes [database.Count][]byte
+}
+
+// Read returns the metadata that the client's user may read. The client must use database 0.
+// unread describes each kind that could not be read, and why.
+func Read(ctx context.Context, db *client.Client) (s Set, unread []string) {
+	if err := s.readLibraries(ctx, db); err != nil {
+		unread = append(unread, fmt.Sprint("any function libraries, which could not be read: ", err))
+	}
+	if err := s.readIndexes(ctx, db); err != nil {
+		unread = append(unread, fmt.Sprint("any search indexes, which could not be read: ", err))
+	}
+	return s, unread
+}
+
+func (s *Set) readLibraries(ctx context.Context, db *client.Client) error {
+	reply, err := db.DoRaw(ctx, resp.Args("FUNCTION", "DUMP"), false, 2)
+	if err != nil {
+		return err
+	}
+	payload, err := resp.ParseValue(reply)
+	if err != nil {
+		return err
+	}
+	sources, err := rdb.RestoreLibraries(payload.Bulk)
+	if err == nil {
+		s.Libraries = append([][]byte{}, sources...)
+	}
+	return err
+}
+
+func (s *Set) readIndexes(ctx context.Context, db *client.Client) error {
+	for number := range database.Count {
+		key := database.IndexKey(number)
+		value, err := db.Get(ctx, string(key))
+		if err != nil && !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		s.Take(key, value)
+	}
+	return nil
+}
+
+// Take reports whether a stored key and its string value are metadata. If so, it adds a copy to s.
+func (s *Set) Take(key, value []byte) bool {
+	if !database.IsDefinitions(key, value) {
+		return false
+	}
+	number, _ := database.Split(key)
+	s.Indexes[number] = bytes.Clone(value)
+	return true
+}
+
+// OfRDB returns the metadata of a snapshot file that has been read to its end.
+func OfRDB(r *rdb.Reader) Set { return Set{Libraries: r.Libraries, Indexes: r.Indexes} }
+
+// WriteRDB adds all of s to a snapshot file. Only VegaDB loads all of it: see UnknownToRedis.
+func (s *Set) WriteRDB(w *rdb.Writer) error {
+	for number, value := range s.Indexes {
+		if value != nil {
+			w.AddIndexes(number, value)
+		}
+	}
+	return w.AddLibraries(rdb.DumpLibraries(s.Libraries))
+}
+
+// All describes everything in s, for warnings.
+func (s *Set) All() []string {
+	var libraries []string
+	for _, source := range s.Libraries {
+		header, _, _ := bytes.Cut(source, []byte("\n"))
+		_, name, _ := bytes.Cut(header, []byte("name="))
+		libraries = append(libraries, fmt.Sprintf("the function library %.100q", bytes.TrimSpace(name)))
+	}
+	return slices.Concat(libraries, s.UnknownToRedis())
+}
+
+// UnknownToRedis describes the parts of s that Redis and Valkey skip when they load a snapshot file.
+func (s *Set) UnknownToRedis() (all []string) {
+	for number, value := range s.Indexes {
+		indexes, err := definitions.Decode(value)
+		if err != nil {
+			all = append(all, fmt.Sprintf("the corrupt search indexes of database %d", number))
+		}
+		for _, index := range indexes {
+			all = append(all, fmt.Sprintf("the search index %.100q of database %d", index.Name, number))
+		}
+	}
+	return all
+}
