@@ -18,12 +18,11 @@ const askForSlow = `{"slow_requests":true}`
 // maxSlowReported limits the requests that a node reports from each of its logs.
 const maxSlowReported = 128
 
-// ownSlowRequests returns the newest slow requests of this node. Requests is not nil.
+// ownSlowRequests returns the most notable slow requests of this node. Requests is not nil.
 func (n *Node) ownSlowRequests() wire.SlowRequests {
 	own := wire.SlowRequests{Requests: []wire.SlowRequest{}}
 	for _, log := range []*metrics.CommandLog{&n.server.SlowLog.CommandLog, &n.server.SlowLog.Forwarded} {
-		commands := log.Commands()
-		for _, c := range commands[:min(len(commands), maxSlowReported)] {
+		for _, c := range log.Notable(maxSlowReported) {
 			own.Requests = append(own.Requests, c.SlowRequest)
 		}
 	}

@@ -47,10 +47,9 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 
 func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 	h := harness.New(t, harness.Options{})
-	c := h.Connect()
 	slowKept := h.Server.Live.Current().SlowKept
 	for i := range slowKept + 5 {
-		noteSlow(c, fmt.Sprint("command", i), time.Second)
+		noteSlow(h.Connect(), fmt.Sprint("command", i), time.Second)
 	}
 	kept := h.Server.SlowLog.Commands()
 	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) ||

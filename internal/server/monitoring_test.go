@@ -190,7 +190,7 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 }
 
 func noteSlow(c *harness.Conn, name string, took time.Duration) {
-	c.Session.Shared.NoteSlow(c.Session, new(session.Subject).Describe(name), took, request.Runs{})
+	c.Session.Shared.NoteSlow(c.Session, new(session.Subject).Describe(name), took, request.Runs{Count: 1, Time: took})
 }
 
 func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
@@ -207,7 +207,8 @@ func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
 		"DEL " + long + "1 " + long + "2":         "del " + long + "... ... (more keys)",
 		"MIGRATE host 1 a 0 1 AUTH secret":        "migrate a",
 
-		"MULTI\r\nDEL " + long + " " + long + "\r\nFCALL f 0\r\nEXEC": "exec f " + long + " ... (more keys)",
+		// This EXEC replies after its batch, and shares the batch's entry.
+		"MULTI\r\nDEL " + long + " " + long + "\r\nFCALL f 0\r\nEXEC": "pipeline f " + long + " ... (more keys)",
 	} {
 		h := harness.New(t, harness.Options{})
 		c := h.Connect()

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -180,6 +181,24 @@ func TestSlowRequests_OfAllNodesAppearOnceWithTheirRuns(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		if missing := collect().Missing; len(missing) != 1 || missing["db3"] == "" {
 			t.Errorf("the missing nodes are %v, want db3", missing)
+		}
+	})
+}
+
+func TestSlowRequests_ADelayedPipelineAppearsOnce(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		for i := range m.nodes {
+			m.setLink(hostOf(i), hostOf((i+1)%3), simnet.Path{Latency: 60 * time.Millisecond})
+		}
+		for i := range m.nodes {
+			c := resptest.Dial(t, addrOf(i))
+			c.DoAll(append(slices.Repeat([]string{"SET first 1"}, 50), "INCR last")...)
+			c.Want(1, "SLOWLOG LEN")
+			got := resptest.Format(c.DoAll("SLOWLOG GET"))
+			if !strings.Contains(got, "pipeline") || !strings.Contains(got, "last") {
+				t.Errorf("SLOWLOG GET at node %d returned %s, want the pipeline with its keys", i, got)
+			}
 		}
 	})
 }

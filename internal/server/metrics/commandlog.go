@@ -45,6 +45,13 @@ type LoggedCommand struct {
 	ID    int64    // from 1
 	Args  []string // all words of the request, shortened; nil: not known
 	Bytes int64    // of the request or the reply; 0 for a slow command
+
+	// Began and Ended place a slow command in time. They are zero for a large request or reply.
+	Began, Ended time.Time
+	// Waited is true if a slow command is not known to have run for long, so another
+	// command may have delayed it.
+	Waited bool
+	blame  blame
 }
 
 // KeyName returns a stored key as text: user:1 of database 3 as "3 › user:1".
@@ -78,7 +85,7 @@ func (c *LoggedCommand) Words() []string {
 
 // The memory of a LoggedCommand and of each of its words, without the text.
 const (
-	slowCommandBytes = 256
+	slowCommandBytes = 320
 	slowWordOverhead = 32
 )
 
@@ -115,19 +122,31 @@ func (c *LoggedCommand) size() int {
 	return n
 }
 
-// Keep remembers a command. It forgets the oldest ones above most commands or mostBytes.
-func (l *CommandLog) Keep(c LoggedCommand, most int, mostBytes int64) {
+// Keep remembers a command, and returns its ID. Above most commands or mostBytes, it forgets the
+// recent victims of other commands first (see blame), and otherwise the oldest commands.
+func (l *CommandLog) Keep(c LoggedCommand, most int, mostBytes int64) (id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id++
 	c.ID = l.id
+	l.markVictims(&c)
 	l.kept = append(l.kept, c)
 	l.account.Add(c.size())
 	for len(l.kept) > most || l.account.Held() > mostBytes {
-		l.account.Give(l.kept[0].size())
-		l.kept[0] = LoggedCommand{}
-		l.kept = l.kept[1:]
+		l.forget(l.leastNotable())
 	}
+	return c.ID
+}
+
+// forget removes the command at index i. The caller holds mu.
+func (l *CommandLog) forget(i int) {
+	l.account.Give(l.kept[i].size())
+	if i > 0 {
+		l.kept = slices.Delete(l.kept, i, i+1)
+		return
+	}
+	l.kept[0] = LoggedCommand{}
+	l.kept = l.kept[1:]
 }
 
 // Count returns the number of logged commands since the start.

@@ -26,7 +26,35 @@ type Meter struct {
 	Parent  *otlp.Parent // trace of the client that the commands belong to; nil: none
 	// Waited is how long the current commands have waited for their read barriers. It is part of their latency.
 	Waited time.Duration
+
+	pipeline *slowPipeline // nil until a request has been slow
 }
+
+// slowPipeline remembers the session's last entry in the slow log, so that the requests that were
+// pipelined behind it can share it.
+type slowPipeline struct {
+	id           int64
+	began, ended time.Time    // of the entry's first request
+	runs         request.Runs // of that request; all requests of a bundle report the same
+	lastReply    time.Time    // of the entry's last request
+}
+
+// continuesPipeline reports whether a slow request was only delayed together with the session's last one.
+func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) bool {
+	p := m.pipeline
+	if p == nil || !c.Began.Before(p.ended) {
+		return false
+	}
+	// The native protocol multiplexes independent callers, so only requests that arrived together count.
+	if m.session.unordered && c.Began.Sub(p.began).Abs() > sameArrival {
+		return false
+	}
+	ranSlowly := !c.Waited && runs != p.runs
+	return !ranSlowly && c.Ended.Sub(p.lastReply) < m.session.Shared.SlowLimit()
+}
+
+// sameArrival is how far apart the start times of requests from one read may be.
+const sameArrival = time.Millisecond
 
 // BeginBatch starts a batch of commands.
 func (m *Meter) BeginBatch() {
@@ -76,23 +104,38 @@ func (m *Meter) describe(subject *Subject, name string, calls uint64) metrics.Lo
 	return subject.Describe(name)
 }
 
-// NoteSlow logs a request of a client or of another node.
+// NoteSlow logs a request of a client or of another node that has just ended. A pipeline whose requests
+// were delayed together gets a single entry.
 func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Duration, runs request.Runs) {
 	setClient(&c, ses)
 	c.Seconds = took.Seconds()
 	if runs.Count > 0 {
 		c.SetRuns(runs.Count, runs.Time.Seconds())
 	}
-	if ses.State.FromNode && len(c.Keys)+len(c.Scripts) > 0 {
-		c.Forwarded = true
-		s.SlowLog.Forwarded.Keep(c, s.Live.Current().SlowKept, s.Buffers.Base()/64)
-	}
-	if !ses.Meter.OfClient() {
+	c.Ended = time.Now()
+	c.Began = c.Ended.Add(-took)
+	c.Waited = runs.Time < min(s.SlowLimit(), took/2)
+	c.Forwarded = ses.State.FromNode && len(c.Keys)+len(c.Scripts) > 0
+
+	m := &ses.Meter
+	log := &s.SlowLog.CommandLog
+	maxBytes := s.Buffers.Base() / 16
+	switch {
+	case c.Forwarded:
+		log = &s.SlowLog.Forwarded
+		maxBytes /= 4
+	case !m.OfClient():
 		return
 	}
-	s.SlowLog.Keep(c, s.Live.Current().SlowKept, s.Buffers.Base()/16)
-	if took < metrics.SlowAfter {
-		return // only SLOWLOG has it
+	if m.continuesPipeline(&c, runs) {
+		log.Extend(m.pipeline.id, &c)
+		m.pipeline.lastReply = c.Ended
+		return
+	}
+	id := log.Keep(c, s.Live.Current().SlowKept, maxBytes)
+	m.pipeline = &slowPipeline{id: id, began: c.Began, ended: c.Ended, runs: runs, lastReply: c.Ended}
+	if c.Forwarded || took < metrics.SlowAfter {
+		return // only the slow log has it
 	}
 	if skipped, ok := s.SlowLog.MayLog(c.At); ok { // without the arguments, which may be secret
 		s.Logger.Warn("slow command", "command", c.Command, "took", took.Round(time.Millisecond),

@@ -51,6 +51,6 @@ async function lookAtSlow() {
   }
   renew(slow, h('h2', { title: 'You see only keys that you may use' }, 'Slow requests'),
     Object.entries(all?.missing ?? {}).map(([node, why]) => h('p', { class: 'odd missing' }, `Node ${node} is missing: ${why}.`)),
-    table(['time', 'command', 'script or function', 'keys', '#took', '#running', '#waiting', '#attempts', 'node', 'client'], alike.slice(0, 128).map(slowRow),
+    table(['time', 'command', 'script or function', 'keys', '#took', '#running', '#waiting', '#attempts', 'node', 'client'], alike.filter((r, i) => i < 128 || r.running_seconds > r.waiting_seconds).map(slowRow),
       { cards: true, widths: [7, 9, 16, 17, 7, 7, 7, 7, 12, 11], empty: all ? 'No request was slow since the start.' : 'You need the permission to run SLOWLOG GET.' }));
 }

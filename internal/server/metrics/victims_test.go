@@ -1,0 +1,60 @@
+package metrics
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
+	random := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	const stalls, victims = 12, 200
+	for _, most := range []int{16, 128, 1000} {
+		var log CommandLog
+		log.Init(budget.New(func() int64 { return 1 << 30 }))
+		for stall := range int64(stalls) {
+			// A node that has forwarded the cause does not know that it ran for long.
+			cause := LoggedCommand{Began: time.Unix(10*stall+1, 0), Ended: time.Unix(10*stall+5, 0), Waited: stall%2 == 0}
+			cause.Command = fmt.Sprint("cause", stall)
+			position := random.IntN(victims)
+			for i := range victims {
+				if i == position {
+					log.Keep(cause, most, 1<<30)
+				}
+				c := LoggedCommand{Began: cause.Began.Add(time.Second + time.Duration(i)), Ended: cause.Ended, Waited: true}
+				c.Command = fmt.Sprint("victim", random.IntN(50))
+				log.Keep(c, most, 1<<30)
+			}
+		}
+		for stall := range stalls {
+			isCause := func(c LoggedCommand) bool { return c.Command == fmt.Sprint("cause", stall) }
+			if !slices.ContainsFunc(log.Notable(16), isCause) {
+				t.Errorf("a log of %d commands has lost the cause of stall %d", most, stall)
+			}
+		}
+	}
+}
+
+func TestSlowLog_NamesAScriptAtTheEndOfALongPipeline(t *testing.T) {
+	var log CommandLog
+	log.Init(budget.New(func() int64 { return 1 << 30 }))
+	id := log.Keep(LoggedCommand{}, 1, 1<<30)
+	for i := range 100 {
+		var next LoggedCommand
+		next.Keys = []wire.SlowKey{{Name: fmt.Sprint(i), Stored: fmt.Append(nil, i)}}
+		if i == 99 {
+			next.Scripts = []string{"digest"}
+		}
+		log.Extend(id, &next)
+	}
+	const want = "[pipeline digest 0 1 2 3 4 5 6 7 99 ... (more keys)]"
+	if got := fmt.Sprint(log.Commands()[0].Words()); got != want {
+		t.Errorf("the entry is %s, want %s", got, want)
+	}
+}
