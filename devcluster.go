@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/app"
@@ -26,6 +27,8 @@ type DevCluster struct {
 
 	mu    sync.Mutex
 	nodes []*Node // guarded by mu; nil: stopped
+	// stopped has each node's last incarnation, if any, whose ports Restart reuses. Guarded by mu.
+	stopped map[int]*Node
 }
 
 // DevConfig configures a DevCluster.
@@ -51,7 +54,7 @@ func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, er
 	if cfg.Node.Server == (config.Server{}) {
 		cfg.Node.Server = config.Default()
 	}
-	c := &DevCluster{cfg: cfg, dir: cfg.Dir}
+	c := &DevCluster{cfg: cfg, dir: cfg.Dir, stopped: map[int]*Node{}}
 	var err error
 	if c.dir == "" {
 		c.dir, err = os.MkdirTemp("", "vegadb-dev-")
@@ -85,7 +88,8 @@ func (c *DevCluster) Add() (*Node, error) {
 	return c.Restart(i)
 }
 
-// Restart starts node i again after Stop.
+// Restart starts node i again after Stop or Crash, with its data. The node has the same addresses as
+// before, unless Port is 0 and another program has taken one of its ports in the meantime.
 func (c *DevCluster) Restart(i int) (*Node, error) {
 	cfg := c.cfg.Node
 	cfg.InMemory = false
@@ -112,7 +116,10 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 			break
 		}
 	}
-	node, err := Start(cfg)
+	node, err := Start(c.atLastAddresses(i, cfg))
+	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Port == 0 {
+		node, err = Start(cfg)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("node %d: %w", i+1, err)
 	}
@@ -120,6 +127,21 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	c.nodes[i] = node
 	c.mu.Unlock()
 	return node, nil
+}
+
+// atLastAddresses returns cfg with the ports that node i had before it stopped.
+func (c *DevCluster) atLastAddresses(i int, cfg Config) Config {
+	c.mu.Lock()
+	last := c.stopped[i]
+	c.mu.Unlock()
+	if last == nil || c.cfg.Port != 0 {
+		return cfg
+	}
+	cfg.Addr = last.Addr()
+	cfg.AdminAddr = last.AdminAddr()
+	cfg.PeerAddr = cmp.Or(last.PeerAddr(), cfg.PeerAddr)
+	cfg.RedisClusterAddr = cmp.Or(last.RedisClusterAddr(), cfg.RedisClusterAddr)
+	return cfg
 }
 
 // addr returns the address of a port of node i, which is offset above its client port.
@@ -132,14 +154,32 @@ func (c *DevCluster) addr(i, offset int) string {
 
 // Stop stops node i in an orderly way; Restart starts it again with its data.
 func (c *DevCluster) Stop(ctx context.Context, i int) error {
-	c.mu.Lock()
-	node := c.nodes[i]
-	c.nodes[i] = nil
-	c.mu.Unlock()
-	if node == nil {
-		return nil
+	if node := c.take(i); node != nil {
+		return node.Close(ctx)
 	}
-	return node.Close(ctx)
+	return nil
+}
+
+// Crash stops node i as if its process had been killed. The node drops all connections without
+// replying and does not hand over its partitions, so the other nodes have to elect new leaders.
+// Its files remain, as after kill -9 and unlike after a power cut. Restart recovers from them.
+func (c *DevCluster) Crash(i int) error {
+	if node := c.take(i); node != nil {
+		return node.app.Crash()
+	}
+	return nil
+}
+
+// take marks node i as stopped and returns it. It returns nil if the node was not running.
+func (c *DevCluster) take(i int) *Node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	node := c.nodes[i]
+	if node != nil {
+		c.nodes[i] = nil
+		c.stopped[i] = node
+	}
+	return node
 }
 
 // Nodes returns the nodes in the order in which they were added. A stopped node is nil.

@@ -17,12 +17,14 @@ const clusterPartitions = 4
 
 // StartCluster runs a cluster of n nodes in this process on free loopback ports, and stops it when
 // the test ends. Every partition has a replica on up to three nodes, and a leader. The nodes are
-// real: with Stop and Restart a test finds out how a program behaves when a node fails.
+// real: with Stop, Crash and Restart a test finds out how a program behaves when a node fails.
 //
 //	cluster := vegadbtest.StartCluster(t, 3)
 //	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
 //	…
-//	cluster.Stop(t.Context(), 0) // the program must not notice
+//	cluster.Crash(0) // the program must not lose an acknowledged write
+//	…
+//	cluster.Restart(0)
 //
 // The data is in a temporary directory, and the nodes do not wait for the disk (fsync never).
 // options may change the configuration of all nodes.

@@ -1,9 +1,16 @@
 package vegadbtest_test
 
 import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -27,6 +34,57 @@ func TestCluster_ProgramDoesNotNoticeThatANodeStops(t *testing.T) {
 	if n, err := db.Increment(t.Context(), "visits", 0); err != nil || n != 3 {
 		t.Errorf("%d visits, %v", n, err)
 	}
+}
+
+func TestCluster_CrashedNodeDropsItsClientsAndRestartsAtItsAddress(t *testing.T) {
+	cluster := vegadbtest.StartCluster(t, 3)
+	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	large := make([]byte, 2<<20)
+	if _, err := db.Put(t.Context(), "large", large); err != nil {
+		t.Fatalf("Put of 2 MiB: %v", err)
+	}
+	address := cluster.Addrs()[0]
+	blocked, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer blocked.Close()
+	fmt.Fprint(blocked, "BLPOP jobs 0\r\n")
+	suite.Eventually(t, "the client is blocked", func() bool {
+		return strings.Contains(resptest.Format(resptest.Dial(t, address).DoAll("INFO clients")), "blocked_clients:1")
+	})
+
+	if err := cluster.Crash(0); err != nil {
+		t.Fatal(err)
+	}
+	if reply, _ := io.ReadAll(blocked); len(reply) > 0 {
+		t.Errorf("the crashed node sent %q, want no reply", reply)
+	}
+	if _, err := db.Put(t.Context(), "meanwhile", nil); err != nil {
+		t.Fatalf("Put after the crash: %v", err)
+	}
+	if _, err := cluster.Restart(0); err != nil {
+		t.Fatal(err)
+	}
+	if err := cluster.WaitSettled(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	again := resptest.Dial(t, cluster.Addrs()[0])
+	again.Want(len(large), "STRLEN large")
+	again.Want(1, "EXISTS meanwhile")
+	if got := cluster.Addrs()[0]; got != address && isFree(address) {
+		t.Errorf("the node restarted at %s, want %s", got, address)
+	}
+}
+
+// isFree reports whether no other program has taken an address.
+func isFree(address string) bool {
+	l, err := net.Listen("tcp", address)
+	return err == nil && l.Close() == nil
 }
 
 func BenchmarkStartCluster(b *testing.B) {

@@ -6,5 +6,6 @@
 //		…
 //	}
 //
-// StartCluster does the same with several nodes, so that a test can stop some of them.
+// StartCluster does the same with several nodes, so that a test can stop, crash and restart them.
+// The nodes have the same size limits as a server with default settings.
 package vegadbtest

@@ -39,8 +39,12 @@ func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 	cfg.Addr = "127.0.0.1:0"
 	cfg.AdminAddr = ""
 	cfg.InMemory = true
-	cfg.LogSegmentBytes = 8 << 20
-	cfg.MaxValueBytes = 1 << 20
+	if testnet.IsAssigned(t) {
+		// VegaDB's own simulated tests start hundreds of clusters. With the normal limits, each node
+		// would allocate a log segment of 130 MiB.
+		cfg.LogSegmentBytes = 8 << 20
+		cfg.MaxValueBytes = 1 << 20
+	}
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 	for _, option := range options {
 		option(&cfg)

@@ -362,3 +362,14 @@ func (n *Node) Close(ctx context.Context) error {
 	})
 	return n.closeErr
 }
+
+// Crash stops the node as abruptly as is possible inside a process, for tests. Clients and peers
+// only see their connections close, and the next start finds no record of a graceful shutdown.
+func (n *Node) Crash() error {
+	err := n.node.Abandon()
+	n.server.DisconnectAll()
+	expired, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = n.Close(expired) // it only frees resources, and reports that it could not wait for clients
+	return errors.Join(err, n.node.Close())
+}

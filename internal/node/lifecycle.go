@@ -69,9 +69,18 @@ func (n *Node) eachRound(now time.Time) {
 
 // HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
 func (n *Node) HandOver(ctx context.Context) {
-	if n.mover != nil && n.Ready() && n.dir.HadPeers() {
+	if n.mover != nil && n.Ready() && n.dir.HadPeers() && !n.abandoned.Load() {
 		n.mover.HandOver(ctx)
 	}
+}
+
+// Abandon makes the following Close look like a crash, for tests. It immediately closes the
+// connections to the other nodes, and Close will not record a graceful shutdown.
+func (n *Node) Abandon() error {
+	if n.abandoned.Swap(true) || n.network == nil {
+		return nil
+	}
+	return n.network.Close()
 }
 
 // Close stops the node's goroutines, makes all accepted writes durable, and unlocks the data
@@ -86,14 +95,15 @@ func (n *Node) Close() error {
 		n.cancel()
 		n.backups.Close()
 		var errs []error
-		if n.network != nil {
+		abandoned := n.abandoned.Load()
+		if n.network != nil && !abandoned {
 			errs = append(errs, n.network.Close())
 		}
 		if n.log != nil {
 			errs = append(errs, n.log.Close())
 		}
 		n.wg.Wait()
-		if errors.Join(errs...) == nil {
+		if errors.Join(errs...) == nil && !abandoned {
 			n.recordCleanStop()
 		}
 		n.snapshots.Close()

@@ -103,6 +103,7 @@ type Node struct {
 	wg           sync.WaitGroup // the goroutines for which Close waits
 	closeOnce    sync.Once
 	closeErr     error
+	abandoned    atomic.Bool // see Abandon
 	fatalOnce    sync.Once
 }
 

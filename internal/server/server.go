@@ -172,6 +172,14 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 	return err
 }
 
+// DisconnectAll rejects new connections, and closes the open ones without replying to their requests.
+func (s *Server) DisconnectAll() {
+	s.Sessions.Close()
+	for _, ses := range s.Sessions.Open() {
+		ses.Link.Disconnect()
+	}
+}
+
 // stopPorts stops the drivers of all listeners at the same time.
 func (s *Server) stopPorts(ctx context.Context) error {
 	errs := make([]error, len(s.otherDrivers))

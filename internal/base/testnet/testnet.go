@@ -20,6 +20,12 @@ func Assign(t testing.TB, n network.Network) {
 	t.Cleanup(func() { assigned.Delete(t.Name()) })
 }
 
+// IsAssigned reports whether a network was assigned to t.
+func IsAssigned(t testing.TB) bool {
+	_, ok := assigned.Load(t.Name())
+	return ok
+}
+
 // Of returns the network that was assigned to t, or else that of the operating system.
 func Of(t testing.TB) network.Network {
 	if n, ok := assigned.Load(t.Name()); ok {

@@ -197,7 +197,7 @@ func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
 }
 
 func TestLoad_NamesBadLines(t *testing.T) {
-	w := serve(t)
+	w := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 1 << 20 })
 	w.stdin = jsonLine("a", "1") + "bad\n" + jsonLine("c", "3")
 	w.run(t, "load", "-", "--format", "jsonl").want(t, exitError, "", "~-:2: not a JSON object")
 	w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, "", "~skipped -:2: not a JSON object")
