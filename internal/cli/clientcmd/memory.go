@@ -29,7 +29,7 @@ clients. After Ctrl-C or a failure, the result so far is printed and marked as i
 With a subcommand such as USAGE, memory is the Redis command.`,
 		Example: `  vega-client memory
   vega-client memory --prefix cache: --top 30
-  vega-client memory --separators ':/_'
+  vega-client memory --separators :
   vega-client --json memory | jq '.biggest[0]'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if top < 1 || top > keystats.MaxBiggest {
@@ -40,7 +40,7 @@ With a subcommand such as USAGE, memory is the Redis command.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
-	f.StringVar(&separators, "separators", ":", "each of these `CHARACTERS` ends a prefix")
+	f.StringVar(&separators, "separators", keystats.DefaultSeparators, "each of these `CHARACTERS` ends a prefix")
 	f.IntVar(&top, "top", 10, "show `N` keys, and up to N prefixes below each prefix")
 	return cmd
 }
@@ -101,6 +101,12 @@ func usageTable(l layout, r *memscan.Report) string {
 		for _, p := range parent.Prefixes {
 			if p.Bytes < parent.Bytes/1000 {
 				break
+			}
+			if p.Keys == 1 && p.Bytes < r.Bytes/100 {
+				continue // probably the start of an ID, such as the first group of a UUID
+			}
+			for p.Keys > 1 && len(p.Prefixes) == 1 && p.Prefixes[0].Keys == p.Keys {
+				p = p.Prefixes[0] // one row for celery-, celery-task- and celery-task-meta-
 			}
 			sign := ""
 			if p.AtLeast {

@@ -16,6 +16,8 @@ func TestMemory_ScansUnlessItIsTheRedisCommand(t *testing.T) {
 		w.run(t, "memory").want(t, exitOK, `~"\x1b:"`, "")
 		w.run(t, "memory", "--json", "--prefix", "a/", "--separators", "/").
 			want(t, exitOK, `~"prefixes":[{"database":0,"name":"a/b/","keys":2,`, "")
+		w.run(t, "mset", "celery-task-meta-1f-a", "v", "celery-task-meta-2e-b", "v").want(t, exitOK, "OK\n", "")
+		w.run(t, "memory").want(t, exitOK, "~\n    celery-task-meta- ", "")
 		w.run(t, "memory", "usage", "absent").want(t, exitOK, "\n", "")
 	})
 }

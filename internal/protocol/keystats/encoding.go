@@ -23,6 +23,10 @@ const (
 	maxRules        = 4
 )
 
+// DefaultSeparators are the characters that commonly end a prefix, as in user:1, celery-task-meta-…,
+// views/home, app.cache.1, session_7 and tenant|7. The console's memory page has the same default.
+const DefaultSeparators = ":-/._|"
+
 // Request is the body of MEMORY, as JSON.
 type Request struct {
 	Slot uint16 `json:"slot"` // the first one of a partition

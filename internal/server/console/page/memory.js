@@ -10,7 +10,7 @@ import { tiles } from './treemap.js';
 let report, running, zoom = [];
 const plain = { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' };
 const prefix = h('input', { type: 'search', placeholder: 'All keys, or a prefix', 'aria-label': 'Prefix of the keys', ...plain });
-const separators = h('input', { value: ':', size: 3, maxlength: 16, ...plain });
+const separators = h('input', { value: ':-/._|', size: 6, maxlength: 16, ...plain });
 const button = h('button', { class: 'main' }, 'Scan'), status = h('div', { class: 'foot scanned', role: 'status' });
 const trail = h('h2', { class: 'trail' }), map = h('div', { class: 'treemap' }), tables = h('div', { class: 'two' });
 const result = h('div', { hidden: true }, h('section', { class: 'card' }, trail, map), tables);
