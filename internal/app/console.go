@@ -25,7 +25,7 @@ func (n *Node) newConsole() *console.Console {
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowRequests: n.server.SlowRequests, Logger: n.logger,
 		AskPeers: n.askPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
-		ScanMemory: n.scanMemory,
+		ScanMemory: n.scanMemory, ErrorTexts: n.server.Counters.ErrorTexts,
 	}
 	if !n.cfg.InMemory {
 		o.FreeDisk = func() (uint64, error) { return vfs.OS().Free(n.cfg.DataDir) }

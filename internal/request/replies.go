@@ -28,6 +28,12 @@ func CountError(reply []byte) uint64 {
 	return 0
 }
 
+// ErrorExcerpt returns a copy of the start of an error reply, for the statistics.
+func ErrorExcerpt(reply []byte) []byte {
+	const maxBytes = 200
+	return bytes.Clone(reply[:min(len(reply), maxBytes)])
+}
+
 // IsNull reports whether a reply is null, in any of its forms.
 func IsNull(reply []byte) bool {
 	r, _, ok := resp.CutReply(reply)

@@ -29,7 +29,7 @@ func BenchmarkFacts(b *testing.B) {
 // BenchmarkLive is the cost of the request that an open page sends every second.
 func BenchmarkLive(b *testing.B) {
 	node := vegadbtest.Start(b, func(c *vegadb.Config) { c.Partitions = 64 })
-	c := console.New(console.Options{Commands: types.Table(), Source: node,
+	c := console.New(console.Options{Commands: types.Table(), Source: node, ErrorTexts: func() []metrics.ErrorText { return nil },
 		Audited: new(metrics.Events).Since,
 		Access:  func() string { return config.ConsoleRead }, Logger: slog.New(slog.DiscardHandler)})
 	defer c.Close()

@@ -20,10 +20,12 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/tools/authority"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -211,5 +213,36 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 		if answer.StatusCode != want {
 			t.Errorf("%s: %d, want %d", start, answer.StatusCode, want)
 		}
+	}
+}
+
+func TestConsole_ShowsErrorMessagesOnlyToAdministrators(t *testing.T) {
+	t.Parallel()
+	b := startConsole(t, config.ConsoleRead)
+	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann"})
+	defer port.Close()
+	ctx := t.Context()
+	port.Set(ctx, "k", "text", 0)
+	port.Eval(ctx, "redis.pcall('LPOP', KEYS[1]) return redis.error_reply('ERR secret')", []string{"k"})
+	port.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.HGet(ctx, "k", "f").Err() })
+	db := inprocess.Open(t, client.Options{Addresses: []string{b.node.Addr()}, Username: "ann", Password: "ann"})
+	db.Increment(ctx, "k", 1)
+	db.DoRaw(ctx, resp.Args("SCARD", "k"), true, 2)
+
+	live := b.want(http.StatusOK, "GET", "/console/live", "")
+	for _, want := range []string{
+		`"eval","text":"ERR secret`, `"lpop","text":"WRONGTYPE Op`, `"hget","text":"WRONGTYPE Op`,
+		`"scard","text":"WRONGTYPE Op`, `"text":"NOT_INTEGER`,
+	} {
+		if !strings.Contains(live, want) {
+			t.Errorf("the administrator's report lacks %s", want)
+		}
+	}
+	live = b.as("shop").want(http.StatusOK, "GET", "/console/live", "")
+	if strings.Contains(live, "ERR secret") || !strings.Contains(live, `"eval","text":"ERR"`) {
+		t.Errorf("the report of a restricted user is %s, want only the codes of errors", live)
+	}
+	if got, want := b.run("SET k v"), "vega-client --addr "+b.node.Addr()+" config set console write"; !strings.Contains(got, want) {
+		t.Errorf("SET in a read-only console returned %q, want the advice %q", got, want)
 	}
 }

@@ -189,7 +189,7 @@ func (x *executor) runTransaction(r *request.Request) {
 		}
 	}
 	w.Array(len(r.Commands))
-	failed := make([]uint8, 0, 128) // 1 for each error
+	var failures map[int][]byte // error replies, by the index of their command
 	for i := range r.Commands {
 		start := len(w.Buf)
 		x.runCommand(r, &r.Commands[i])
@@ -202,10 +202,15 @@ func (x *executor) runTransaction(r *request.Request) {
 		used := x.call.Used()
 		limits.Reply = max(limits.Reply-used.Reply, dataset.MinReplyBytes)
 		limits.Work = max(limits.Work-used.Work, 1)
-		failed = append(failed, uint8(request.CountError(w.Buf[start:])))
+		if request.CountError(w.Buf[start:]) > 0 {
+			if failures == nil {
+				failures = map[int][]byte{}
+			}
+			failures[i] = request.ErrorExcerpt(w.Buf[start:])
+		}
 	}
-	for i, n := range failed {
-		x.account.CountCalls(r.Commands[i].Spec, 1, uint64(n), false)
+	for i := range r.Commands {
+		x.account.CountCalls(r.Commands[i].Spec, 1, request.CountError(failures[i]), failures[i], false)
 	}
 }
 

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -13,10 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
-
-// errNoChanges refuses a change of the cluster.
-var errNoChanges = errors.New(
-	"the console only reads: CONFIG SET console write on this node, or --console write, allows changes")
 
 // readAdmin decodes an administrative request. If it is invalid, or the console does not execute it,
 // readAdmin answers with an error and returns false.
@@ -31,7 +26,7 @@ func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.Adm
 	case access == config.ConsoleNone:
 		refusal = errStatisticsOnly
 	case !to.Reads() && access != config.ConsoleWrite:
-		refusal = errNoChanges
+		refusal = c.readOnlyError()
 	default:
 		return true
 	}

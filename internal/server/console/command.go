@@ -16,15 +16,21 @@ import (
 
 var (
 	errStatisticsOnly = errors.New("the console shows statistics only: see the setting console")
-	errReadOnly       = errors.New(
-		"the console only reads: CONFIG SET console write allows this command until the next start")
-	errIncomplete   = errors.New("the command is not complete")
-	errNeedsSession = errors.New(
+	errIncomplete     = errors.New("the command is not complete")
+	errNeedsSession   = errors.New(
 		"each command here has a connection of its own: " +
 			"use vega-client or redis-cli for transactions, subscriptions and MONITOR")
 	errNoSelect = errors.New(
 		"the commands here always use database 0: the page Keys shows the others, and redis-cli -n 1 uses database 1")
 )
+
+// readOnlyError explains how to allow changes. The console cannot change that setting itself,
+// because the setting limits what a browser can do.
+func (c *Console) readOnlyError() error {
+	return fmt.Errorf("the console only reads. To allow changes until the next restart, an administrator "+
+		`can run "vega-client --addr %s config set console write" in a terminal. `+
+		"To allow them permanently, start the server with --console write", c.recorder.lastFacts().Node.Addr)
+}
 
 // needsSession reports whether a command has an effect only on later ones of the same connection,
 // or on messages that follow.
@@ -59,7 +65,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 		return errNeedsSession
 	}
 	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {
-		return errReadOnly
+		return c.readOnlyError()
 	}
 	return nil
 }

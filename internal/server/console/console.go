@@ -52,7 +52,8 @@ type Options struct {
 	ScanMemory func(ctx context.Context, user *auth.User, wanted keystats.Request, send func(report any) error) error
 	// FreeDisk returns the free bytes on the disk of the data directory. It may be nil.
 	FreeDisk func() (uint64, error)
-	// HotKeys, SlowRequests and Audited are those of the server.
+	// HotKeys, SlowRequests, ErrorTexts and Audited are those of the server.
+	ErrorTexts   func() []metrics.ErrorText
 	Audited      func(since int64) []metrics.Event
 	HotKeys      func() []metrics.HotKey
 	SlowRequests func(context.Context, *auth.User) (wire.SlowRequests, error)
@@ -197,6 +198,7 @@ type Live struct {
 	About   [][2]string        `json:"about"`   // names and texts
 	Reports map[string]*Report `json:"reports"` // by node id; nodes that do not answer are missing
 	Types   []TypeView         `json:"types"`
+	Advice  string             `json:"advice,omitempty"` // how to allow changes, if the console does not
 }
 
 // live returns the samples and events of all nodes. A parameter ID=MS leaves out what node ID has
@@ -207,6 +209,9 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 		request.Since[id], _ = strconv.ParseInt(values[0], 10, 64)
 	}
 	reply := Live{Rights: c.rights(userOf(r)), Types: c.typeViews(), Reports: c.reports(r, &request)}
+	if c.opts.Access() != config.ConsoleWrite {
+		reply.Advice = c.readOnlyError().Error()
+	}
 	reply.Facts = c.recorder.lastFacts()
 	state := c.opts.Source.State()
 	reply.State = admin.Describe(state)

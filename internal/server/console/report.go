@@ -3,6 +3,7 @@ package console
 import (
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -13,6 +14,9 @@ import (
 // may be stored a moment after its time. The page drops those that it has.
 const eventsOverlapMs = 2000
 
+// maxErrorTexts is the number of error messages in a node's report.
+const maxErrorTexts = 20
+
 // reportRequest is what a console asks of every node.
 type reportRequest struct {
 	Since    map[string]int64 `json:"since"`    // by node id: the time of the last known sample
@@ -21,11 +25,12 @@ type reportRequest struct {
 
 // Report is one node's part of a page. The page adds up the reports of all nodes.
 type Report struct {
-	Now      int64           `json:"now"` // unix ms; the clocks of nodes may differ
-	Samples  []Sample        `json:"samples,omitempty"`
-	Commands []Command       `json:"commands,omitempty"`
-	Events   []metrics.Event `json:"events,omitempty"`
-	Hot      []HotKey        `json:"hot,omitempty"`
+	Now      int64               `json:"now"` // unix ms; the clocks of nodes may differ
+	Samples  []Sample            `json:"samples,omitempty"`
+	Commands []Command           `json:"commands,omitempty"`
+	Events   []metrics.Event     `json:"events,omitempty"`
+	Errors   []metrics.ErrorText `json:"errors,omitempty"` // the newest first
+	Hot      []HotKey            `json:"hot,omitempty"`
 }
 
 // Report answers [Options.AskPeers] of another node. That node removes what its user may not see.
@@ -47,6 +52,8 @@ func (c *Console) report(request *reportRequest) *Report {
 	since := request.Since[c.recorder.lastFacts().Node.NodeID]
 	out.Samples, out.Commands = c.recorder.since(since)
 	out.Events = append(c.recorder.events.Since(since-eventsOverlapMs), c.opts.Audited(since-eventsOverlapMs)...)
+	texts := c.opts.ErrorTexts()
+	out.Errors = texts[:min(len(texts), maxErrorTexts)]
 	return out
 }
 
@@ -71,6 +78,9 @@ func (c *Console) reports(r *http.Request, request *reportRequest) map[string]*R
 	return all
 }
 
+// errorCode matches the code at the start of an error message, such as WRONGTYPE.
+var errorCode = regexp.MustCompile(`^[A-Z_]{1,32}\b`)
+
 // restrict removes the keys that a user may not read, and what only administrators may know.
 // showsData is false if the console shows statistics only.
 func (r *Report) restrict(user *auth.User, showsData bool) {
@@ -82,5 +92,8 @@ func (r *Report) restrict(user *auth.User, showsData bool) {
 	}
 	for i, e := range r.Events {
 		r.Events[i] = metrics.Event{At: e.At, Kind: e.Kind, Text: e.Text}
+	}
+	for i, e := range r.Errors { // a message may quote the keys and values of other users
+		r.Errors[i].Text = errorCode.FindString(e.Text)
 	}
 }

@@ -13,6 +13,7 @@ type Calls struct {
 	calls, errors, nanos atomic.Uint64
 	untimed              atomic.Uint64 // calls that are in no bucket
 	buckets              [latencyBuckets]atomic.Uint64
+	texts                errorTexts
 }
 
 // Observe counts one call. took is the time from its arrival to its reply.
@@ -43,6 +44,7 @@ func (c *Calls) Reset() {
 	c.errors.Store(0)
 	c.nanos.Store(0)
 	c.untimed.Store(0)
+	c.texts.reset()
 	for i := range c.buckets {
 		c.buckets[i].Store(0)
 	}

@@ -78,8 +78,8 @@ func (s *frontEnd) executeFrame(frame []byte) {
 		conn.Meter.Batch.Count(s.calls) // otherwise emit counts it
 	}
 	if err != nil {
-		conn.Meter.Batch.Fail(s.calls)
 		s.writeFailure(&s.id, err)
+		s.countFailure()
 	}
 	if waits := conn.EndUnorderedReply(start, until); waits {
 		conn.Meter.Batch.MarkLate()

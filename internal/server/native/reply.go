@@ -2,6 +2,7 @@ package native
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -74,7 +75,14 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		}
 		header = head.AppendHeader(scratch[:0])
 	}
-	failed = head.Status > wire.VersionMismatch || (id.command && request.CountError(s.out.Buf[start:]) > 0)
+	switch {
+	case id.command && request.CountError(s.out.Buf[start:]) > 0:
+		failed = true
+		s.lastFailure = request.ErrorExcerpt(s.out.Buf[start:])
+	case head.Status > wire.VersionMismatch:
+		failed = true
+		s.lastFailure = []byte(head.Status.String())
+	}
 	buf := append(s.out.Buf, header...)
 	copy(buf[start+len(header):], buf[start:start+size])
 	copy(buf[start:], header)
@@ -93,14 +101,25 @@ func (s *frontEnd) writeReply(body []byte) {
 // FinishReply completes a deferred reply whose body begins at start in the output. It reports whether the
 // reply is a failure.
 func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool) {
+	id := frameIDOf(w)
 	if w.Reply.Err != nil {
-		id := frameIDOf(w)
 		s.writeFailure(id, w.Reply.Err)
 		status, _ := request.StatusOf(w.Reply.Err)
 		elsewhere := status == wire.Compacted || status == wire.NotLeader || status == wire.Unavailable
-		return !(id.searches && elsewhere)
+		failed = !(id.searches && elsewhere)
+	} else {
+		failed = s.finishFrame(id, &w.Reply.Head, start)
 	}
-	return s.finishFrame(frameIDOf(w), &w.Reply.Head, start)
+	if failed && w.Counts != nil {
+		w.Counts.NoteError(s.lastFailure)
+	}
+	return failed
+}
+
+// countFailure counts the failed reply that was just written for the current request.
+func (s *frontEnd) countFailure() {
+	s.conn.Meter.Batch.Fail(s.calls)
+	s.calls.NoteError(s.lastFailure)
 }
 
 // busyRetryMs is the suggested delay in a BUSY reply. By then, the log has written much of its queue.
@@ -123,6 +142,7 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 		return
 	}
 	status, text := request.StatusOf(err)
+	s.lastFailure = fmt.Appendf(s.lastFailure[:0], "%s %.200s", status, text)
 	if moved, ok := errors.AsType[*request.MovedError](err); ok {
 		s.out.Buf = wire.AppendNotLeader(s.out.Buf, id.id, moved.Address, id.epoch, text)
 		return

@@ -231,7 +231,7 @@ func completeTransaction(f *forwardedRequest) {
 		reply = request.Array(replies)
 	}
 	for i := 0; executed && i < len(replies); i++ {
-		f.conn.client.CountCalls(r.Commands[i].Spec, 1, request.CountError(replies[i]), false)
+		f.conn.client.CountCalls(r.Commands[i].Spec, 1, request.CountError(replies[i]), replies[i], false)
 	}
 	setReply(f.clientReply.W, reply)
 }

@@ -46,9 +46,9 @@ func (e *localEngine) Defer() *request.Reply { return &e.present.local.out }
 func (e *localEngine) State() *request.ClientState { return &e.state }
 
 // CountCalls implements request.Client. completeTransaction counts the commands outside of scripts.
-func (e *localEngine) CountCalls(spec *command.Spec, calls, errors uint64, inScript bool) {
+func (e *localEngine) CountCalls(spec *command.Spec, calls, errors uint64, failure []byte, inScript bool) {
 	if inScript {
-		e.Client.CountCalls(spec, calls, errors, true)
+		e.Client.CountCalls(spec, calls, errors, failure, true)
 	}
 }
 

@@ -99,6 +99,11 @@ func (e *execReply) execute(c request.Command) {
 	s.service.handlers[c.Spec.ID](s, call{c.Spec, c.Args})
 	s.withinExec = false
 	if !s.hasPending() { // otherwise it is counted with its reply
-		s.conn.Meter.Counts.Commands[c.Spec.ID].Observe(0, request.CountError(s.out.Buf[start:]) > 0)
+		counts := &s.conn.Meter.Counts.Commands[c.Spec.ID]
+		failed := request.CountError(s.out.Buf[start:]) > 0
+		counts.Observe(0, failed)
+		if failed {
+			counts.NoteError(s.out.Buf[start:])
+		}
 	}
 }

@@ -179,9 +179,9 @@ func (deliver deliverer) Deliver() { deliver() }
 
 // The other methods of request.Client.
 
-func (c *Client) State() *request.ClientState                  { return &c.state }
-func (c *Client) Take(n int) bool                              { return c.Account.Take(n) }
-func (c *Client) Give(n int)                                   { c.Account.Give(n) }
-func (*Client) ChargeOutput(*int, int) bool                    { return true }
-func (*Client) CountCalls(*command.Spec, uint64, uint64, bool) {}
-func (*Client) PresentUser() *auth.User                        { return auth.Everybody() }
+func (c *Client) State() *request.ClientState                          { return &c.state }
+func (c *Client) Take(n int) bool                                      { return c.Account.Take(n) }
+func (c *Client) Give(n int)                                           { c.Account.Give(n) }
+func (*Client) ChargeOutput(*int, int) bool                            { return true }
+func (*Client) CountCalls(*command.Spec, uint64, uint64, []byte, bool) {}
+func (*Client) PresentUser() *auth.User                                { return auth.Everybody() }

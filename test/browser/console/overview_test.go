@@ -109,3 +109,10 @@ func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t
 	says(".events", "at node killed")
 	says("#errors", "3 errors") // the page keeps the past of the dead node
 }
+
+func TestConsole_OverviewShowsTheTextOfErrors(t *testing.T) {
+	n := node(t)
+	p := browser.Open(t, page(n, ""))
+	resptest.Dial(t, n.Addr()).DoAll("SET k text", "LPOP k")
+	p.Wait(`document.querySelector('.failures:not([hidden])')?.textContent.includes('lpopWRONGTYPE Operation against')`)
+}

@@ -40,8 +40,8 @@ function draw() {
   renew(head, h('h1', {}, 'The cluster is ', h('span', { class: { healthy: 'good', degraded: 'odd', unavailable: 'bad' }[cluster.verdict] }, cluster.verdict), cluster.caveat ?? ''),
     h('div', { class: 'buttons' }, rights.admin && [button('Rebalance', { op: 'rebalance' }), cluster.paused ? button('Resume moves', { op: 'resume' }) : button('Pause moves', { op: 'pause' })], backup()));
   renew(reasons, [...cluster.reasons ?? [], ...cluster.problems ?? []].map(r => h('li', { class: 'bad' }, r)), (cluster.notes ?? []).map(n => h('li', {}, n)),
-    rights.administrator && !rights.admin && h('li', {}, 'this console only reads; ', h('code', {}, 'CONFIG SET console write'), ' at the client port of this node allows changes'),
-    !cluster.reasons && !cluster.notes && h('li', {}, `every partition works and has its ${cluster.replicas === 1 ? 'copy' : `${cluster.replicas} copies`}`));
+    rights.administrator && !rights.admin && h('li', {}, state.live.advice),
+    !cluster.reasons && !cluster.notes && cluster.nodes.length > 1 && h('li', {}, `every partition works and has its ${cluster.replicas === 1 ? 'copy' : `${cluster.replicas} copies`}`));
   drawNodes();
   map.show(cluster);
   detail();
@@ -65,7 +65,7 @@ function drawNodes() {
     button('Remove', { op: 'remove', node: n.id, force: n.state === 'down' }, one)];
   const state = n => [h('span', { class: n.state === 'active' ? 'good' : n.state === 'down' ? 'bad' : 'odd' }, n.state), n.since_ms && n.state !== 'active' ? ` ${span((cluster.now - n.since_ms) / 1000)}` : ''];
   renew(nodes, h('h2', {}, 'Nodes'), table(['node', 'address', 'state', '#leads', '#replicas', '#keys', '#memory', '#lag', 'version', ...rights.admin ? [''] : []], cluster.nodes.map(n => [
-    [n.link && !n.self ? h('a', { href: n.link, title: `Console of ${n.name}` }, n.name) : h('b', {}, n.name), n.self && ' · this node', n.leads_meta && h('span', { class: 'tag', title: 'Leads the meta group, which stores members, placement and settings' }, 'meta')],
+    [n.link && !n.self ? h('a', { href: n.link, title: `Console of ${n.name}` }, n.name) : h('b', {}, n.name), n.self && ' · this node', n.leads_meta && cluster.nodes.length > 1 && h('span', { class: 'tag', title: 'Leads the meta group, which stores members, placement and settings' }, 'meta')],
     [n.addr, n.zone && ` · ${n.zone}`], state(n), count(n.leads), n.replicas === n.target_replicas ? count(n.replicas) : `${n.replicas} → ${n.target_replicas}`,
     ...n.state === 'down' ? ['–', '–', '–'] : [count(n.keys), latest(n.id) ? bytes(latest(n.id).memory) : '–', count(n.applied_lag)],
     h('span', { class: 'version' }, n.version),

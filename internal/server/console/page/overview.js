@@ -2,7 +2,7 @@
 import { Chart } from './chart.js';
 import { $, h, put, renew, table } from './dom.js';
 import { bytes, count, moment, percent, rate, seconds } from './format.js';
-import { commands, errors, health, latest, members, nameOf, series, state, total } from './state.js';
+import { commands, errorTexts, errors, health, latest, members, nameOf, series, state, total } from './state.js';
 
 const pair = (key, names) => s => names.map((name, i) => ({ name, color: `c${i + 1}`, values: s.map(x => x[key][i] || null) }));
 const line = (name, color, key) => s => [{ name, color, values: s.map(x => x[key]) }];
@@ -46,11 +46,11 @@ let minutes = 5;
 const choice = spans.map(m => h('button', { onclick: () => { minutes = m; show(); } }, m === 60 ? '1 h' : `${m} min`));
 const only = h('select', { 'aria-label': 'Nodes in the charts', onchange: () => show() });
 const summary = h('section', { class: 'card summary' }), events = h('section', { class: 'card events' }), missing = h('p', { class: 'odd missing' });
-const about = h('dl'), calls = h('div', { class: 'card calls' });
+const about = h('dl'), calls = h('div', { class: 'card calls' }), failures = h('section', { class: 'card failures' });
 
 export function open(page) {
   if (page.firstChild) return;
-  put(page, h('div', { class: 'two top' }, summary, events),
+  put(page, h('div', { class: 'two top' }, summary, events), failures,
     h('div', { class: 'bar' }, h('div', { class: 'buttons' }, only, missing), h('div', { class: 'choice', role: 'group', 'aria-label': 'Time shown' }, choice)),
     h('section', { class: 'charts', 'aria-label': 'Charts' }, charts.map(c => c.root)),
     h('section', { class: 'two' }, calls, h('div', { class: 'card' }, h('h2', {}, 'About this node'), about)));
@@ -65,6 +65,7 @@ export function show() {
   missing.textContent = silent.length ? `No figures from ${silent.map(n => n.name).join(', ')}` : '';
   drawSummary(nodes);
   drawEvents();
+  drawFailures();
   const { samples, from, to } = series(minutes, only.value);
   for (const c of charts) c.draw(samples, from, to, nodes.length > 1 && !only.value);
   renew(about, state.live.about.map(([name, text]) => [h('dt', {}, name), h('dd', {}, text)]));
@@ -92,6 +93,14 @@ function drawSummary(nodes) {
       figure(keys, 'keys'), figure(bytes(sum(s => s.memory)), nodes.length > 1 ? 'in all replicas' : 'memory')),
     table(['node', 'state', '#operations/s', '#memory', '#CPU', '#free disk'],
       nodes.toSorted((a, b) => (b.state === 'down') - (a.state === 'down')).map(row), { cards: true, widths: [34, 11, 16, 14, 11, 14] }));
+}
+
+function drawFailures() {
+  const latest = errorTexts(minutes, only.value).slice(0, 10), { administrator, read } = state.live.rights;
+  failures.hidden = latest.length === 0;
+  renew(failures, h('h2', {}, 'Latest errors ', h('small', {}, administrator && read ? 'counted since each node started' : 'only codes, because messages can contain data')),
+    table(['last seen', 'command', 'error', '#times', 'node'], latest.map(e => [moment(e.t), e.command.replace('|', ' '), h('code', {}, e.text), count(e.count), nameOf(e.node)]),
+      { cards: true, widths: [12, 14, 52, 9, 13] }));
 }
 
 function drawEvents() {

@@ -46,6 +46,7 @@ function take(id, report) {
   node.shift = Math.abs(behind) > 3000 ? behind : 0;
   node.reports = true;
   node.commands = report.commands ?? [];
+  node.errors = (report.errors ?? []).map(e => ({ ...e, t: e.t + node.shift, node: id }));
   node.since = Math.min(samples.at(-1)?.t ?? node.since, report.now);
   node.samples = node.samples.concat(samples.map(s => ({ ...s, t: s.t + node.shift }))).slice(-samplesKept);
   const known = new Set(state.events.map(e => e.name)), times = {};
@@ -70,6 +71,9 @@ export const total = values => values.reduce((sum, v) => sum + v, 0);
 export const latest = id => state.nodes.get(id)?.reports ? state.nodes.get(id).samples.at(-1) : undefined;
 
 const chosen = only => [...state.nodes].filter(([id]) => !only || id === only).map(([, node]) => node);
+
+// errorTexts returns the error messages that occurred in the last minutes, the newest first, of one node or of all.
+export const errorTexts = (minutes, only) => chosen(only).flatMap(n => n.errors).filter(e => e.t > now() - minutes * 60000).sort((a, b) => b.t - a.t);
 
 // errors returns the number of error replies in the last minutes, of one node or of all.
 export function errors(minutes, only) {

@@ -40,7 +40,7 @@ export class Value {
       put(this.root, h('h2', {}, this.name),
         h('p', { class: 'none' }, `${type} · ${sizeOf(k)} · about ${bytes(memory ?? 0)} of memory · ${ttl < 0 ? 'does not expire' : `expires in ${span(ttl / 1000)}`}`),
         body, type === 'stream' && await this.groups(), mayWrite() ? this.buttons(ttl)
-          : h('p', { class: 'none' }, 'Editing needs a user who may write, and the node’s setting ', h('code', {}, '--console write'), '.'));
+          : h('p', { class: 'none' }, 'Editing needs a user who may write, and a server that was started with ', h('code', {}, '--console write'), '.'));
     } catch (error) {
       put(this.root, h('h2', {}, this.name), h('p', { class: 'bad' }, error.message));
     }
