@@ -35,7 +35,8 @@ These are not flags. 'vega-client cluster settings' lists them, and 'vega-client
 **Sizes** are bytes, or have a unit: 'KiB', 'MiB', 'GiB', 'kb', 'mb' and 'gb' are powers of 1024; 'k', 'm' and 'g' of 1000.
 **Durations** look like '500ms' or '1h'; a bare number is seconds. **Booleans** are 'true' or 'false', 'yes' or 'no'.
 
-'CONFIG SET' changes a *live* setting on one node, until its next start. 'CONFIG REWRITE' saves the settings in the file of '--config', if its directory is writable.
+'CONFIG SET' changes a *live* setting on [all running nodes](redis-compatibility.md#administration), each until its next start. At the Redis Cluster port, it changes only that node.
+'CONFIG REWRITE' saves the settings of each node in its '--config' file, if the directory is writable.
 Redis names work in 'CONFIG'. The server also takes [Redis flags and a redis.conf](replace-redis.md), which override variables.
 `
 )

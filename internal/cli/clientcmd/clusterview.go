@@ -48,17 +48,15 @@ func (v *view) summaryText(s layout, h status.Health) string {
 			bytes += n.Bytes
 		}
 	}
-	fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s, %s of memory\n", countOf(members, "node"),
-		countOf(len(st.Partitions), "partition"), countOf(max(st.Replicas, 1), "replica"),
-		countOf(keys, "key"), byteSize(bytes))
-	leader := v.nameOr(st.Meta.Leader, "nobody")
-	voters := make([]string, len(st.Meta.Voters))
-	for i, id := range st.Meta.Voters {
-		voters[i] = v.Name(id)
+	partitions := countOf(len(st.Partitions), "partition")
+	data := fmt.Sprintf("%s, %s of memory", countOf(keys, "key"), byteSize(bytes))
+	if v.Standalone() {
+		fmt.Fprintf(&out, "  1 node, %s; %s; cluster version %d\n", partitions, data, st.PeerProtocol)
+	} else {
+		fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s\n", countOf(members, "node"),
+			partitions, countOf(max(st.Replicas, 1), "replica"), data)
+		fmt.Fprintf(&out, "  %s; cluster version %d\n", v.metaGroupText(), st.PeerProtocol)
 	}
-	slices.Sort(voters)
-	fmt.Fprintf(&out, "  meta group led by %s, voters %s; cluster version %d\n",
-		leader, strings.Join(voters, " "), st.PeerProtocol)
 	if st.ChangeLog != nil {
 		fmt.Fprintf(&out, "  %s\n", status.ChangeLogReach(st.ChangeLog, time.UnixMilli(st.TimeMs)))
 	}
@@ -79,6 +77,17 @@ func (v *view) summaryText(s layout, h status.Health) string {
 		fmt.Fprintf(&out, "  %s %s\n", s.cyan("·"), text)
 	}
 	return out.String()
+}
+
+// metaGroupText names the leader and the voters of the meta group.
+func (v *view) metaGroupText() string {
+	meta := &v.Status.Meta
+	voters := make([]string, len(meta.Voters))
+	for i, id := range meta.Voters {
+		voters[i] = v.Name(id)
+	}
+	slices.Sort(voters)
+	return fmt.Sprintf("meta group led by %s, voters %s", v.nameOr(meta.Leader, "nobody"), strings.Join(voters, " "))
 }
 
 // nodesTable lists all nodes. It omits columns without information.
@@ -117,6 +126,11 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 	}
 	if !joined {
 		columns = omit(columns, rows, 9)
+	}
+	if v.Standalone() {
+		for _, aboutReplication := range []int{8, 5, 4} {
+			columns = omit(columns, rows, aboutReplication)
+		}
 	}
 	if !zones {
 		columns = omit(columns, rows, 2)

@@ -94,3 +94,14 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "cluster", "users").want(t, exitOK, "~default  nopass  ~* &* +@all", "")
 	})
 }
+
+func TestStatus_OfAStandaloneServerMentionsNoReplication(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		r := serve(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() }).run(t, "cluster", "status")
+		r.want(t, exitOK, "~1 node, ", "")
+		if strings.Contains(r.out, "meta group") || strings.Contains(r.out, "replica") {
+			t.Errorf("cluster status printed %q, want neither a meta group nor replicas", r.out)
+		}
+	})
+}

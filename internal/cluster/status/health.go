@@ -287,10 +287,7 @@ func (h *Health) noteEmptying(n *wire.NodeStatus) {
 
 func (h *Health) notePlacement(v *View) {
 	st := v.Status
-	switch members := v.Members(); {
-	case st.Replicas > members && members == 1:
-		h.note("this is the only node: the data gets up to %d replicas when others join", st.Replicas)
-	case st.Replicas > members && members > 1:
+	if members := v.Members(); st.Replicas > members && members > 0 && !v.Standalone() {
 		h.note("%s wanted of each partition, but the cluster has only %s",
 			CountOf(st.Replicas, "replica"), CountOf(members, "node"))
 	}

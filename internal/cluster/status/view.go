@@ -175,3 +175,15 @@ func Slots(p *wire.PartitionStatus) string { return fmt.Sprintf("%d–%d", p.Slo
 func HasReplica(p *wire.PartitionStatus, node string) bool {
 	return slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool { return r.Node == node })
 }
+
+// Standalone reports whether the status is that of a single server that is not waiting for other nodes.
+func (v *View) Standalone() bool {
+	st := v.Status
+	members := 0
+	for i := range st.Nodes {
+		if st.Nodes[i].State != wire.NodeRemoved {
+			members++
+		}
+	}
+	return members == 1 && st.Forming == 0 && st.MinReplicas <= 1
+}
