@@ -194,10 +194,9 @@ func TestSlowRequests_ADelayedPipelineAppearsOnce(t *testing.T) {
 		for i := range m.nodes {
 			c := resptest.Dial(t, addrOf(i))
 			c.DoAll(append(slices.Repeat([]string{"SET first 1"}, 50), "INCR last")...)
-			c.Want(1, "SLOWLOG LEN")
-			got := resptest.Format(c.DoAll("SLOWLOG GET"))
-			if !strings.Contains(got, "pipeline") || !strings.Contains(got, "last") {
-				t.Errorf("SLOWLOG GET at node %d returned %s, want the pipeline with its keys", i, got)
+			got := resptest.Format(c.DoAll("SLOWLOG LEN", "SLOWLOG GET"))
+			if !strings.HasPrefix(got, "1 ") || !strings.Contains(got, "[pipeline first last]") {
+				t.Errorf("SLOWLOG GET at node %d returned %s, want one entry with the pipeline's keys", i, got)
 			}
 		}
 	})

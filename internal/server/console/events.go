@@ -49,7 +49,7 @@ func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 	won := f.Cluster.Raft.ElectionsWon
 	members := map[string]stats.Member{}
 	if won > e.won {
-		add(eventElection, "won %s (each partition and the meta group elect their own leader)",
+		add(eventElection, "won %s",
 			status.CountOf(won-e.won, "election"))
 	}
 	if e.members != nil && f.Node.Partitions > e.partitions {

@@ -150,7 +150,7 @@ func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
 	}{
 		{func() {}, ""},
 		{func() { c.Members = append(c.Members, stats.Member{ID: nodeB, Name: "db2", State: "active"}) }, b + "has joined"},
-		{func() { c.Raft.ElectionsWon = 3 }, "won 3 elections (each partition and the meta group elect their own leader)"},
+		{func() { c.Raft.ElectionsWon = 3 }, "won 3 elections"},
 		{func() { s.facts.Node.Partitions = 5 }, "the cluster has 5 partitions, after 1 split"},
 		{func() { c.Members[1].LastHeard = s.now.Add(-time.Minute) }, b + "is down"},
 		{func() { c.Members[1].State = "down" }, ""},

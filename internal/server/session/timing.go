@@ -36,13 +36,13 @@ type slowPipeline struct {
 	id           int64
 	began, ended time.Time    // of the entry's first request
 	runs         request.Runs // of that request; all requests of a bundle report the same
-	lastReply    time.Time    // of the entry's last request
 }
 
 // continuesPipeline reports whether a slow request was only delayed together with the session's last one.
 func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) bool {
 	p := m.pipeline
-	if p == nil || !c.Began.Before(p.ended) {
+	logsEverything := m.session.Shared.SlowLimit() == 0
+	if p == nil || logsEverything || !c.Began.Before(p.ended) {
 		return false
 	}
 	// The native protocol multiplexes independent callers, so only requests that arrived together count.
@@ -50,7 +50,7 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 		return false
 	}
 	ranSlowly := !c.Waited && runs != p.runs
-	return !ranSlowly && c.Ended.Sub(p.lastReply) < m.session.Shared.SlowLimit()
+	return !ranSlowly
 }
 
 // sameArrival is how far apart the start times of requests from one read may be.
@@ -129,11 +129,10 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 	}
 	if m.continuesPipeline(&c, runs) {
 		log.Extend(m.pipeline.id, &c)
-		m.pipeline.lastReply = c.Ended
 		return
 	}
 	id := log.Keep(c, s.Live.Current().SlowKept, maxBytes)
-	m.pipeline = &slowPipeline{id: id, began: c.Began, ended: c.Ended, runs: runs, lastReply: c.Ended}
+	m.pipeline = &slowPipeline{id: id, began: c.Began, ended: c.Ended, runs: runs}
 	if c.Forwarded || took < metrics.SlowAfter {
 		return // only the slow log has it
 	}
