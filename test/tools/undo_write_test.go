@@ -148,22 +148,17 @@ func TestEvents_ListAFlushInAScriptOfACluster(t *testing.T) {
 				return err
 			})
 		}
-		var past *undo.Past
-		var events []undo.Event
-		insist(t, func() error { // a new cluster needs a moment to agree on its peer protocol
-			do("SET", "a", "old")
-			do("EVAL", "redis.call('FLUSHALL')", 0)
-			for _, key := range []string{"a", "b", "c", "d"} {
-				do("SET", key, "new")
-			}
-			past = must(undo.Open(t.Context(), db))
-			if events = must(past.Events(t.Context())); len(events) == 0 {
-				return errors.New("the flush is not listed")
-			}
-			return nil
-		})
+		do("SET", "a", "old") // partition 0, which has the events, stays empty
+		do("EVAL", "redis.call('FLUSHALL')", 0)
+		for _, key := range []string{"a", "b", "c", "d"} {
+			do("SET", key, "new")
+		}
 		do("SET", "later", "new")
-		past = must(undo.Open(t.Context(), db))
+		past := must(undo.Open(t.Context(), db))
+		events := must(past.Events(t.Context()))
+		if len(events) == 0 {
+			t.Fatal("the flush is not listed")
+		}
 		state := must(checker.Restored(t.Context(), past, events[0].Before()))
 		if events[0].Command != "FLUSHALL (script or transaction)" || !slices.Equal(state["a"], []string{"old"}) ||
 			state["later"] != nil {
