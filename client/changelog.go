@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -22,6 +23,8 @@ const gapWait = 20 * time.Second
 type historyReader struct {
 	changelog.HistoryOptions
 	c *Client
+	// cannotSearch is set once a node or a router has rejected HistoryOptions.Search.
+	cannotSearch atomic.Bool
 
 	mu      sync.Mutex
 	cluster string // guarded by mu; the first digits of the cluster's id; "": not known yet
@@ -66,7 +69,14 @@ func (h *historyReader) expect(cluster string) error {
 // Read implements changelog.Source. A gap is also ErrCompacted.
 func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
 	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.WaitMs), After: after}
+	if !h.cannotSearch.Load() {
+		body.Search = string(h.Search)
+	}
 	page, err = h.readPage(ctx, body)
+	if body.Search != "" && isRejectedSearch(err) {
+		h.cannotSearch.Store(true)
+		return h.Read(ctx, partition, after)
+	}
 	// Only the leader surely knows the timelines. They also tell a fork from a gap.
 	if len(page.Lineage) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
 		ends, failure := h.EndsOf(ctx, []int{partition})
@@ -74,6 +84,12 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 		err = cmp.Or(failure, err)
 	}
 	return page, err
+}
+
+// isRejectedSearch reports whether an error may be that of release 0.3.0 for a request with a search.
+func isRejectedSearch(err error) bool {
+	rejection, ok := errors.AsType[*Error](err)
+	return ok && rejection.Status == Status(wire.InvalidArgument)
 }
 
 // Ends returns the newest place of every partition. Each is after all writes that were acknowledged before
@@ -261,7 +277,9 @@ func (h *historyReader) ask(ctx context.Context, flags uint8, body wire.HistoryB
 		refusal, _ := errors.AsType[*Error](err)
 		switch {
 		case errors.Is(err, ErrCompacted):
-			reply, allAnswered := h.askAll(ctx, flags, body)
+			unfiltered := body
+			unfiltered.Search = "" // the only node with the records may be unable to search
+			reply, allAnswered := h.askAll(ctx, flags, unfiltered)
 			if reply != nil {
 				return reply, nil
 			}

@@ -44,9 +44,7 @@ func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, e
 	if err != nil {
 		return nil, err
 	}
-	// max-value-bytes shrinks with the memory of a container.
-	recordBytes := min(int64(n.cfg.MaxValueBytes), 16<<20)
-	limits := undo.HistoryOptions{MaxChanges: 200, MaxArgBytes: 512, MaxRecordBytes: recordBytes}
+	limits := undo.HistoryOptions{MaxChanges: 200, MaxArgBytes: 512}
 	history, err := past.History(ctx, undo.Key{Database: database, Name: string(key)}, limits)
 	if err != nil {
 		return nil, err

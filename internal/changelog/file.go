@@ -94,15 +94,25 @@ func ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int64, err error
 	if err != nil {
 		return p, 0, err
 	}
-	b := make([]byte, h.Next-offset-blockHeaderBytes)
-	if err := readAt(r, b, offset+blockHeaderBytes); err != nil {
+	b, err := h.readPage(r, offset, nil)
+	if err != nil {
 		return p, 0, err
-	}
-	if crc32.Checksum(b, castagnoli) != h.checksum {
-		return p, 0, ErrDamaged
 	}
 	p, err = DecodePage(b)
 	return p, h.Next, err
+}
+
+// readPage returns the encoded page of the block at an offset, and verifies it. It reuses the memory of buffer.
+func (h BlockHead) readPage(r io.ReaderAt, offset int64, buffer []byte) ([]byte, error) {
+	size := int(h.Next - offset - blockHeaderBytes)
+	b := slices.Grow(buffer[:0], size)[:size]
+	if err := readAt(r, b, offset+blockHeaderBytes); err != nil {
+		return nil, err
+	}
+	if crc32.Checksum(b, castagnoli) != h.checksum {
+		return nil, ErrDamaged
+	}
+	return b, nil
 }
 
 func readAt(r io.ReaderAt, b []byte, offset int64) error {

@@ -11,6 +11,9 @@ type HistoryOptions struct {
 	Flags  uint8 // wire.HistoryCommands, wire.HistoryConfirm
 	WaitMs int64 // for the first record of a page; 0: Read does not wait
 	Lazy   bool  // Read may set Record.Unread, which is valid until its context ends
+	// Search lets the nodes leave out the records that do not match Search.Text. It needs wire.HistoryUndo. Release
+	// 0.3.0 returns all records, so the caller must still filter them.
+	Search []byte
 	// KnownGap reports whether the caller expects a gap after an index. Read then does not wait for nodes that
 	// are down.
 	KnownGap func(partition int, after uint64) bool

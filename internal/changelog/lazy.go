@@ -88,14 +88,3 @@ func (w *window) fill(n int) (ok bool) {
 	}
 	return !w.Failed
 }
-
-// Load reads Unread into Ops.
-func (r *Record) Load() error {
-	if r.Unread == nil {
-		return nil
-	}
-	unread := r.Unread
-	r.Unread = nil
-	r.Ops = make([]byte, unread.Size())
-	return readAt(unread, r.Ops, 0)
-}

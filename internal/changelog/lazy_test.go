@@ -3,6 +3,7 @@ package changelog
 import (
 	"bytes"
 	"errors"
+	"io"
 	"testing"
 )
 
@@ -23,8 +24,10 @@ func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsDamage(t *testing.T) {
 		if unread := r.Unread != nil; unread != (sizes[i] > LargeOpsBytes) {
 			t.Errorf("ops of %d bytes: unread is %v", sizes[i], unread)
 		}
-		if err := r.Load(); err != nil {
-			t.Fatal(err)
+		if r.Unread != nil {
+			if r.Ops, err = io.ReadAll(r.Unread); err != nil {
+				t.Fatal(err)
+			}
 		}
 		got = r.Append(got)
 	}

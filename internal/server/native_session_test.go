@@ -114,6 +114,9 @@ func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 					harness.WantReply(t, "viewer: "+op.Name(), viewer.Call(op, 0, body), wire.PermissionDenied, "")
 				}
 			}
+			search := (&wire.HistoryBody{Search: "other"}).Append(nil)
+			harness.WantReply(t, "viewer: a search", viewer.Call(wire.OpHistory, wire.HistoryUndo, search),
+				wire.PermissionDenied, "")
 			harness.WantReply(t, "shop: EXPIRE",
 				shop.Call(wire.OpExpire, wire.WriteTTL, wire.AppendExpire(nil, "other", 5)), wire.PermissionDenied, "")
 			harness.WantReply(t, "viewer: WRITEBATCH", viewer.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody()),

@@ -128,7 +128,7 @@ var mayImport = map[string]string{
 	// Tools work as clients, or on the files of a backup.
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
-	"tools/undo/putback": "tools/... client search/definitions",
+	"tools/undo/putback": "tools/... client search/definitions storage/store",
 	"tools/redisconf":    "auth command types",
 	"tools/standby":      "tools/... auth client command changelog/... storage/snapshot storage/store types",
 

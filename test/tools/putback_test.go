@@ -98,8 +98,8 @@ func TestPutBack_RestoresTheExtremesOfEveryType(t *testing.T) {
 		fillExtremes(t, from)
 		following := startFollower(t, &standby.Follower{Source: to, Target: early})
 		following.await()
-		counts, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
-		if err != nil || counts.Missing != len(extremes) || counts.Gone != 0 {
+		result, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
+		if counts := result.Total(); err != nil || counts.Missing != len(extremes) || counts.Gone != 0 {
 			t.Fatalf("Put = %+v, %.300v; want all keys counted as missing, and none as gone", counts, err)
 		}
 		if err := difference(t.Context(), from, to); err != nil {

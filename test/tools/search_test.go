@@ -81,7 +81,7 @@ func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
 				putback.Exact:       "[lost recreated]",
 			} {
 				o := putback.Options{Mode: putback.Mode(mode), Now: time.Now}
-				counts := must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), o))
+				counts := must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), o)).Total()
 				if counts.Missing+counts.Gone != 0 {
 					t.Errorf("the undo counts %+v, want no keys", counts)
 				}

@@ -23,8 +23,8 @@ func NewApplier(commands *command.Table) *Applier {
 // Apply applies a record to the table of its partition. Changed keys get the record's index as their version.
 // It does nothing for a Split.
 //
-// The table's own time (store.Table.SetTime) must not advance between records, because an op may be older than
-// the record before it. So the table keeps the keys that expire meanwhile: judge them by the time of the last record.
+// The table's own time (store.Table.SetTime) must not pass the time of any later op, and an op may be older than
+// the record before it. So the table may keep keys that have expired: judge them by the time of the last record.
 func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
 	if r.TimeBefore != 0 {
 		t.SetTime(r.TimeBefore)

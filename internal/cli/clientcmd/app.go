@@ -35,6 +35,9 @@ type Env struct {
 	NewLineEditor func(aids typingAids) lineEditor
 	// Dial replaces net.Dialer.DialContext, for tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// GuardMemory is called before a command loads an earlier state. It returns a function that measures how many more
+	// bytes the process may use, or nil if there is no limit. GuardMemory itself may be nil.
+	GuardMemory func() (free func() int64)
 	// Interruptible returns a context that ends when the user presses Ctrl-C.
 	Interruptible func(context.Context) (context.Context, context.CancelFunc)
 }

@@ -100,6 +100,7 @@ func (a *app) openPast(ctx context.Context, place string, key *undo.Key) (*undo.
 
 // plan finds the state at a target, and explains a gap. r is the archive of past; nil: it has none.
 func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, target undo.Target) (*undo.Plan, error) {
+	a.guardMemory(past)
 	plan, err := past.Plan(ctx, target)
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		hint := status.ChangeLogReach(reachOf(past), a.Now())
@@ -117,13 +118,33 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 	return plan, nil
 }
 
+// guardMemory makes past stop before it exhausts the memory of the container.
+func (a *app) guardMemory(past *undo.Past) {
+	if a.GuardMemory != nil {
+		past.FreeMemory = a.GuardMemory()
+	}
+}
+
+// explainMemory adds advice to undo.ErrMemory, and returns other errors unchanged.
+func explainMemory(err error) error {
+	if !errors.Is(err, undo.ErrMemory) {
+		return err
+	}
+	return refused(undo.ErrMemory.Error()+"; nothing was changed", "run the command where more memory is free, such "+
+		"as in the Helm chart's undo job, or undo fewer keys at a time with --database, --prefix or --key")
+}
+
 // temporaryBackup writes a state to a new directory. Call remove, also after an error.
 func (a *app) temporaryBackup(
 	ctx context.Context, plan *undo.Plan, only undo.Selection,
 ) (b *backup.Backup, remove func(), err error) {
+	if only.Key != nil { // it has to fit into memory anyway, and the file system may be read-only
+		b, err = a.writePlan(ctx, plan, backup.Local(vfs.NewMem(), "/key"), only)
+		return b, func() {}, err
+	}
 	dir, err := os.MkdirTemp("", "vega-undo-")
 	if err != nil {
-		return nil, func() {}, err
+		return nil, func() {}, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
 	b, err = a.writePlan(ctx, plan, backup.Local(vfs.OS(), dir), only)
 	return b, func() { _ = os.RemoveAll(dir) }, err

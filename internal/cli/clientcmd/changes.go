@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
 func (a *app) changesCommand() *cobra.Command {
@@ -25,7 +26,7 @@ position: --from POSITION continues after it.
 Without a key, print the transactions of all databases as Redis commands. In a pipe, each command is one
 line: the number of its transaction, the database and the arguments, with tabs between them. With --json,
 each transaction is one line. The nodes keep these changes for an hour by default. An administrator can
-start in the past with --since. A key or a prefix then filters these commands.
+start in the past with --since. A key or a prefix then selects the commands that change it, as in history.
 
 Otherwise, each change to a key or prefix is one line in a pipe: created, modified, deleted, expired or
 cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes after the last request.`,
@@ -52,7 +53,7 @@ cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes af
 				key = args[0]
 			}
 			if _, _, err := changelog.ParsePosition(from); err == nil || since != "" { // a watch has no such past
-				only := &feedFilter{database: a.conn.database, key: key, isPrefix: len(args) == 0}
+				only := &undo.Filter{Key: undo.Key{Database: a.conn.database, Name: key}, IsPrefix: len(args) == 0}
 				return a.printFeed(ctx, from, since, only, limit)
 			}
 			db, err := a.selectedDB(ctx)

@@ -6,7 +6,6 @@ import (
 	"iter"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -16,14 +15,14 @@ import (
 )
 
 // printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit. only may be nil.
-func (a *app) printFeed(ctx context.Context, from, since string, only *feedFilter, limit int) error {
+func (a *app) printFeed(ctx context.Context, from, since string, only *undo.Filter, limit int) error {
 	feed, err := a.openFeed(ctx, from, since)
 	if err != nil {
 		return err
 	}
 	transactions := feed.Transactions(ctx)
 	if only != nil {
-		transactions = only.apply(transactions)
+		transactions = filterFeed(transactions, only)
 	}
 	return printStream(transactions, limit, func(t *client.Transaction, n int) error {
 		if a.json {
@@ -33,17 +32,12 @@ func (a *app) printFeed(ctx context.Context, from, since string, only *feedFilte
 	})
 }
 
-// feedFilter selects the commands that involve a key or a prefix in one database.
-type feedFilter struct {
-	database int
-	key      string
-	isPrefix bool
-}
-
-func (f *feedFilter) apply(all iter.Seq2[client.Transaction, error]) iter.Seq2[client.Transaction, error] {
+// filterFeed removes the commands that a filter does not select, and the transactions that become empty.
+func filterFeed(all iter.Seq2[client.Transaction, error], only *undo.Filter) iter.Seq2[client.Transaction, error] {
+	isOther := func(c client.Command) bool { return !only.Selects(c.Database, c.Args) }
 	return func(yield func(client.Transaction, error) bool) {
 		for t, err := range all {
-			t.Commands = slices.DeleteFunc(t.Commands, func(c client.Command) bool { return !f.selects(&c) })
+			t.Commands = slices.DeleteFunc(t.Commands, isOther)
 			if err == nil && len(t.Commands) == 0 {
 				continue
 			}
@@ -52,25 +46,6 @@ func (f *feedFilter) apply(all iter.Seq2[client.Transaction, error]) iter.Seq2[c
 			}
 		}
 	}
-}
-
-func (f *feedFilter) selects(c *client.Command) bool {
-	matches := func(key string) bool { return key == f.key || (f.isPrefix && strings.HasPrefix(key, f.key)) }
-	if c.Database == f.database {
-		return len(c.Keys) == 0 || slices.ContainsFunc(c.Keys, matches)
-	}
-	// A few commands reach into another database. Their options contain no other numbers.
-	isSelected := func(arg []byte) bool { return string(arg) == strconv.Itoa(f.database) }
-	switch c.Name() {
-	case "FLUSHALL":
-		return true
-	case "SWAPDB":
-		return slices.ContainsFunc(c.Args, isSelected)
-	case "MOVE", "COPY":
-		destination := c.Keys[len(c.Keys)-1]
-		return matches(destination) && slices.ContainsFunc(c.Args[1+len(c.Keys):], isSelected)
-	}
-	return false
 }
 
 // openFeed starts the change feed at --from, at --since, or now.

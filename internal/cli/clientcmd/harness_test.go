@@ -28,6 +28,7 @@ type world struct {
 	terminal bool // all three streams
 	editor   *fakeEditor
 	password string
+	free     func() int64 // the free memory; nil: no limit
 }
 
 func (w world) run(t testing.TB, args ...string) result {
@@ -46,6 +47,7 @@ func (w world) build(out, errOut io.Writer, args []string) *Env {
 		Getenv: func(name string) string { return w.env[name] },
 		Width:  func() int { return 100 }, Now: time.Now, Seed: func() uint64 { return 42 << 12 },
 		ReadPassword:  func(string) (string, error) { return w.password, nil },
+		GuardMemory:   func() func() int64 { return w.free },
 		NewLineEditor: func(typingAids) lineEditor { return w.editor.ReadLine },
 		Interruptible: func(ctx context.Context) (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
 	}

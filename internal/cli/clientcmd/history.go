@@ -31,7 +31,8 @@ func (a *app) historyCommand() *cobra.Command {
 		Long: `With a key, list its changes as the change feed records them, and the flushes and swaps of its
 database. An eviction appears as DEL. Expiry is not listed, but the command that set it is. Each
 change is cut off after 1 KiB, or 64 KiB with --json. With --at, print the whole value that the key
-had at that time, as GET, HGETALL and so on would; the client needs the memory of its partition.
+had at that time, as GET, HGETALL and so on would. The client loads only that key and the keys
+that it was derived from. The listed times work as arguments of --at, and of undo --to and --before.
 
 Without a key, print how far back undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
 its time and user. The user is missing if the node that had the request does not answer.

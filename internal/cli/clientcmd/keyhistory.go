@@ -63,14 +63,19 @@ func (a *app) listChanges(ctx context.Context, job *historyJob, key undo.Key) (e
 	return a.printf("%s\n%s\n", &out, strings.Join(history.Notes(), "\n"))
 }
 
-func historyJSON(key undo.Key, history *undo.History) map[string]any {
-	changes := make([]keyChange, len(history.Changes))
-	for i, c := range history.Changes {
-		changes[i] = keyChange{archive.FormatTime(c.Time), commandJSON(c.Database, c.Time, c.Args), c.OmittedBytes, c.Event}
+func changesJSON(all []undo.Change) []keyChange {
+	changes := make([]keyChange, len(all))
+	for i, c := range all {
+		command := commandJSON(c.Database, c.Time, c.Args)
+		changes[i] = keyChange{archive.FormatTime(c.Time), command, c.OmittedBytes, c.Event}
 	}
+	return changes
+}
+
+func historyJSON(key undo.Key, history *undo.History) map[string]any {
 	fields := keyFields(key.Name)
 	fields["database"] = key.Database
-	fields["changes"] = changes
+	fields["changes"] = changesJSON(history.Changes)
 	fields["omitted_changes"] = history.Omitted
 	fields["since_ms"] = history.Since
 	fields["gaps"] = append([]undo.Gap{}, history.Gaps...)
@@ -135,7 +140,7 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 	}
 	value, err := plan.Value(ctx, key, protocol)
 	if err != nil {
-		return err
+		return explainMemory(err)
 	}
 	return a.printOldValue(key, at, &value)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -267,15 +268,7 @@ func TestHistory_SkimsLargeRecordsInBoundedMemory(t *testing.T) {
 			r.Error("the large value differs")
 		}
 
-		past, err := undo.OpenForKey(r.Context(), inprocess.Open(r.T, client.Options{Addresses: r.cluster.Addrs()}))
-		if err != nil {
-			r.Fatal(err)
-		}
-		limits := undo.HistoryOptions{MaxChanges: 10, MaxArgBytes: 10, MaxRecordBytes: 2e6}
-		h, err := past.History(r.Context(), undo.Key{Name: "k"}, limits)
-		if err != nil || len(h.Changes) != 4 || h.Changes[1].Args != nil || h.Changes[1].OmittedBytes < 3e6 {
-			r.Errorf("History() = %+v, %v, want four changes, the second one only with its size", h, err)
-		}
+		r.want("history large", "~xyzxy… (2.9 MiB more)")
 	})
 }
 
@@ -327,6 +320,101 @@ func TestChanges_SinceFiltersByKeyOrPrefix(t *testing.T) {
 			r.Fatal(err)
 		}
 		r.want("changes --prefix a --limit 1 --from "+first.Position, "1\t0\tSET\ta\t4\n")
+	})
+}
+
+func TestChanges_ListsTheSameCommandsAsHistory(t *testing.T) {
+	withRecording(t, 1, 1, func(r recording) {
+		r.do("sadd k a", "sunionstore all k", "copy k saved", "copy saved k db 3")
+		r.do("swapdb 1 2", "rename saved k", "flushdb")
+		r.wantChanges("k", "SADD k a; RENAME saved k; FLUSHDB")
+		r.want("changes k --since 1m --limit 3", "1\t0\tSADD\tk\ta\n2\t0\tRENAME\tsaved\tk\n3\t0\tFLUSHDB\n")
+	})
+}
+
+func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
+	for event, want := range map[string]string{
+		"flushdb":                        `[{"database":1,"missing":1,"present":0,"newer":0,"expired":0,"gone":0}]`,
+		`eval "redis.call('FLUSHDB')" 0`: `[{"database":1,"missing":1,`,
+		"multi\nflushdb\nexec":           `[{"database":1,"missing":1,`,
+		"swapdb 1 2":                     `"gone":0},{"database":2,"missing":0,"present":0,"newer":1,`,
+	} {
+		withRecording(t, 1, 2, func(r recording) {
+			r.do("mset job 1 login old", "select 1", "set page html")
+			r.moment()
+			r.do("select 1", event, "select 0", "del job", "set login new")
+			at := r.do("history page --database 1 --limit 1")[:len(preciseTime(time.Now()))]
+			r.want("undo --before last --dry-run --json", "~"+want)
+			r.want("undo --before last --dry-run --all-databases", "~database 0: 1 key missing now, 1 key still")
+			r.run(r.T, "undo", "--before", "last", "--key", "job").
+				want(r.T, exitCondition, "", "~not changed database 0")
+			r.run(r.T, "undo", "--to", at).want(r.T, exitCondition, "", "~use --before")
+			r.want("undo --exact --before "+at, "~database 1: 1 key missing now")
+			r.want("mget job login\nselect 1\nget page\nselect 2\ndbsize", "\nnew\nOK\nhtml\nOK\n0\n")
+		})
+	}
+}
+
+func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
+	withRecording(t, 3, 2, func(r recording) {
+		for i, c := range []struct{ writes, flag, reverted, read, want string }{
+			{"set K v; del K", "", "DEL", "get K", "v\n"},
+			{"set K on; set K off; set K on", "--overwrite", "SET", "get K", "off\n"},
+			{"rpush K a b; lpop K", "--overwrite", "LPOP", "lrange K 0 -1", "a\nb\n"},
+			{"rpush K a; multi; del K; rpush K b; exec", "--overwrite", "RPUSH", "lrange K 0 -1", "a\n"},
+			{"set K v; expire K 100", "--overwrite", "PEXPIREAT", "ttl K", "-1\n"},
+			{"set K v", "--overwrite", "SET", "exists K", "0\n"},
+			{"set K v; flushdb", "", "FLUSHDB", "get K", "v\n"},
+		} {
+			r.moment()
+			key := fmt.Sprint("k", i)
+			expand := strings.NewReplacer("K", key, "; ", "\n").Replace
+			r.do(expand(c.writes))
+			r.do("undo --dry-run --overwrite --key " + key)
+			r.want("undo --key "+key+" "+c.flag, "~Z  "+c.reverted)
+			r.want("undo --overwrite --key "+key, "~already reverted")
+			r.want(expand(c.read), c.want)
+		}
+		resptest.Dial(r.T, r.cluster.Addrs()[0]).DoAll("RPUSH queue a", "RPUSH queue b", "DEL queue")
+		r.do("undo --key queue")
+		r.want("lrange queue 0 -1", "a\nb\n")
+
+		r.do("set k 1", "set k 2")
+		r.want("undo --key k", "~1 key, kept (see --overwrite)")
+		r.do("set k 3")
+		r.want("undo --key k --overwrite", "~SET k 3")
+		r.want("get k", "2\n")
+		r.run(r.T, "undo", "--key", "k", "--database", "9").want(r.T, exitCondition, "", "~no change")
+		r.run(r.T, "undo", "--key", "k", "--to", "").want(r.T, exitUsage, "", "~--to is empty")
+	})
+}
+
+func TestUndo_TakesTheTimesOfHistory(t *testing.T) {
+	withRecording(t, 1, 2, func(r recording) {
+		for _, write := range []string{"set k 1", "set k 2", "del k"} {
+			r.do(write)
+			r.moment()
+		}
+		changes := r.wantChanges("k", "SET k 1; SET k 2; DEL k").Changes
+		r.want("undo --key k --to "+changes[2].Time, "~use --before instead")
+		for _, c := range [][2]string{
+			{"--key k --before " + changes[2].Time, "2\n"},
+			{"--key k --to " + changes[0].Time, "1\n"},
+			{"--before " + changes[2].Time, "2\n"},
+		} {
+			r.do("undo --overwrite " + c[0])
+			r.want("get k", c[1])
+		}
+	})
+}
+
+func TestUndo_ChangesNothingWithoutEnoughMemory(t *testing.T) {
+	withRecording(t, 1, 1, func(r recording) {
+		r.do("set small v", "setrange large 3000000 x", "flushall")
+		r.free = func() int64 { return 10 << 20 }
+		r.run(r.T, "undo", "--before", "last").want(r.T, exitCondition, "", "~does not fit")
+		r.want("dbsize", "0\n")
+		r.want("undo --before last --prefix s", "~missing now: 1 key, written")
 	})
 }
 

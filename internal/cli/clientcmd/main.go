@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
 // Main runs vega-client with the streams of the process and returns the exit code.
@@ -22,7 +24,21 @@ func Main() int {
 		InTerminal: isTerminal(os.Stdin), OutTerminal: isTerminal(os.Stdout), ErrTerminal: isTerminal(os.Stderr),
 		Getenv: os.Getenv, Width: terminalWidth, Now: time.Now, Seed: rand.Uint64,
 		ReadPassword: readPassword, NewLineEditor: newLineEditor, Interruptible: interruptibleBySignal,
+		GuardMemory: guardMemory,
 	})
+}
+
+// guardMemory implements Env.GuardMemory. A server may share the container, so it also asks Linux to kill the client
+// first if the memory runs out anyway.
+func guardMemory() (free func() int64) {
+	if _, limited := commandline.FreeMemory(os.ReadFile); !limited {
+		return nil
+	}
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // a sandbox may forbid this precaution
+	return func() int64 {
+		bytes, _ := commandline.FreeMemory(os.ReadFile)
+		return bytes
+	}
 }
 
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }

@@ -2,10 +2,9 @@ package clientcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,37 +28,57 @@ type undoJob struct {
 	only             undo.Selection
 	overwrite, exact bool
 	dryRun           bool
+	allDatabases     bool
+
+	// These are set by undoTarget.
+	event    *undo.Event // that has limited the databases; may be nil
+	reverted undo.Write  // of the key; may be nil
 }
 
 func (a *app) undoCommand() *cobra.Command {
 	var job undoJob
 	cmd := &cobra.Command{
-		Use:   "undo (--to TIME | --before EVENT)",
+		Use:   "undo (--before EVENT | --to TIME | --key KEY)",
 		Short: "Bring back the keys of an earlier moment",
 		Long: `Make the state of an earlier moment from the change log on the nodes' disks. No transaction
 is torn, and the state before a flush or a swap is exact. vega-client history lists the events.
 
+Undoing an event changes only the databases that it has flushed or swapped, unless you give
+--database or --all-databases. For a time that history has listed, --before is the state before
+that change, and --to is the state after it.
+
+--key without a moment reverts the last change of the key. It needs --overwrite if the key
+exists, and then deletes a key that this change has created. A second run changes nothing.
+
 The keys go into the running server or cluster, not at one moment. Without --overwrite or
 --exact, only missing keys are written. As with any write, a full cache evicts others for
-them. With --into, the data stays as it is, and the state becomes a backup for vega-client
-restore or vega-server --import. With --archive and --into, no server is needed.
+them. With --into, the data stays as it is, and the state of all databases becomes a backup for
+vega-client restore or vega-server --import. With --archive and --into, no server is needed.
 
 Functions, users and settings have no change log. The cluster keeps them, and a backup gets
 the newest functions.
 
-After an interrupted run, or one for only some keys, the nodes keep the change log
-for another run: for an hour, or until a run for all keys has succeeded.
+After an interrupted run, or one with --key, --prefix or --database, the nodes keep the change
+log for another run: for an hour, or until a run without these options has succeeded.
 
-The client needs the memory of the largest partition. Without --into, it also keeps a
-backup of the selected keys in the directory for temporary files (TMPDIR).`,
+The client needs memory for the selected keys of one partition, and for the keys that they were
+derived from. If its container has too little free memory, it stops before it changes anything.
+Without --into or --key, it also writes the keys to the directory for temporary files (TMPDIR).`,
 		Example: `  vega-client undo --before last --dry-run        what would come back?
   vega-client undo --before 4711                  undo the flush with this id
+  vega-client undo --key price --overwrite        revert the last change of a key
+  vega-client undo --key price --before 2030-01-31T04:00:02.117Z
   vega-client undo --to 5m --prefix cart: --overwrite
-  vega-client undo --to 5m --key price --overwrite
   vega-client undo --to 2030-01-31T04:00:00Z --into /backups/at-four
   vega-client undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			// A variable of the shell that is not set must not select the last change.
+			for _, name := range []string{"to", "before"} {
+				if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
+					return usagef("--%s is empty", name)
+				}
+			}
 			if err := job.selectKey(a.conn.database); err != nil {
 				return err
 			}
@@ -71,23 +90,30 @@ backup of the selected keys in the directory for temporary files (TMPDIR).`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&job.to, "to", "", "the state at "+timeFlagHelp)
-	f.StringVar(&job.before, "before", "", "the state just before `EVENT`: its id, or last")
+	f.StringVar(&job.before, "before", "", "the state just before `EVENT`: its id, last, or a time from history")
 	f.StringArrayVar(&job.keys, "key", nil, "only this `KEY`, in database 0 or that of --database")
 	f.StringArrayVar(&job.only.Prefixes, "prefix", nil, "only keys that begin with `TEXT`; may be repeated")
 	f.IntSliceVar(&job.only.Databases, "database", nil, "only the keys of database `N`; may be repeated")
+	f.BoolVar(&job.allDatabases, "all-databases", false, "also the databases that the event has not flushed or swapped")
 	f.BoolVar(&job.overwrite, "overwrite", false, "also give existing keys their old values")
 	f.BoolVar(&job.exact, "exact", false, "as --overwrite, and delete the selected keys that did not exist then")
 	f.BoolVar(&job.dryRun, "dry-run", false, "only count the keys")
 	f.StringVar(&job.into, "into", "", "write a backup to `DIR` or s3://BUCKET/PREFIX instead")
 	f.StringVar(&job.archive, "archive", "", archiveFlagHelp)
 	a.addTimelineFlag(cmd)
+	exclusive(cmd, "all-databases", "database")
+	exclusive(cmd, "all-databases", "key")
 	return cmd
 }
 
 func (j *undoJob) check(selected int) error {
 	switch {
-	case (j.to == "") == (j.before == ""):
-		return usagef("give either --to or --before; vega-client history lists the events")
+	case j.to != "" && j.before != "":
+		return usagef("give either --to or --before")
+	case j.revertsLast() && j.only.Key == nil:
+		return usagef("give either --to or --before, or a --key; vega-client history lists the events")
+	case j.revertsLast() && j.archive != "":
+		return usagef("with --archive, give either --to or --before")
 	case j.into != "" && (j.overwrite || j.exact || j.dryRun):
 		return usagef("--into does not change the cluster: leave out --overwrite, --exact and --dry-run")
 	case selected != 0 && j.only.Key == nil:
@@ -147,9 +173,12 @@ func pastTime(flag, text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
+// revertsLast reports whether the job reverts the last change of its key.
+func (j *undoJob) revertsLast() bool { return j.to == "" && j.before == "" }
+
 func (j *undoJob) mode() putback.Mode {
 	switch {
-	case j.exact:
+	case j.exact, j.overwrite && j.revertsLast(): // that change may have created the key
 		return putback.Exact
 	case j.overwrite:
 		return putback.Overwrite
@@ -157,39 +186,18 @@ func (j *undoJob) mode() putback.Mode {
 	return putback.KeepPresent
 }
 
-// target returns the state that --to or --before names.
-func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (undo.Target, error) {
-	if j.to != "" {
-		at, err := pastTime("--to", j.to, now)
-		return undo.At(at), err
-	}
-	events, err := past.Events(ctx)
-	if err != nil {
-		return undo.Target{}, err
-	}
-	for _, e := range slices.Backward(events) {
-		switch {
-		case j.before == "last" && e.GapFollows:
-			hint := "a later one may be in the gap: give an id from vega-client history"
-			return undo.Target{}, refused("the change log has a gap after the last known flush or swap", hint)
-		case j.before == "last", j.before == strconv.FormatUint(e.ID, 10):
-			return e.Before(), nil
-		}
-	}
-	missing := "flush or swap"
-	if j.before != "last" {
-		missing = "event " + j.before
-	}
-	hint := "see vega-client history; for any other mistake, give a time such as --to 5m"
-	return undo.Target{}, refused("the change log has no "+missing, hint)
-}
-
 func (a *app) undo(ctx context.Context, job *undoJob) error {
 	past, archived, err := a.openPast(ctx, job.archive, job.only.Key)
 	if err != nil {
 		return err
 	}
-	target, err := job.target(ctx, past, a.Now())
+	isComplete := job.only.All() // an event may still limit the databases
+	target, err := a.undoTarget(ctx, job, past)
+	if errors.Is(err, errAlreadyReverted) {
+		text := "undo has already reverted this change, so nothing was changed:\n" + job.revertedLines()
+		fields := map[string]any{"reverted": changesJSON(job.reverted), "already_reverted": true}
+		return a.printEither(text, fields)
+	}
 	if err != nil {
 		return err
 	}
@@ -200,7 +208,7 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	}
 	err = a.undoTo(ctx, job, past, archived, target.Only(job.only.Key))
 	// After a failure, or after only some keys, another run may follow.
-	if readOnly || (err == nil && job.only.All()) {
+	if readOnly || (err == nil && isComplete) {
 		release()
 	}
 	return err
@@ -239,7 +247,7 @@ func (a *app) undoTo(
 			return refused("the archive is from another cluster", "use --into, and then vega-client restore")
 		}
 	}
-	return a.undoInPlace(ctx, db, plan, job)
+	return a.undoInPlace(ctx, db, past, plan, job)
 }
 
 func (a *app) writePlan(
@@ -249,7 +257,7 @@ func (a *app) writePlan(
 	defer stop()
 	o := backup.Options{Program: "vega-client " + version.Build(), Now: a.Now, Progress: show}
 	if _, err := plan.Write(ctx, dir, only, o); err != nil {
-		return nil, err
+		return nil, explainMemory(err)
 	}
 	for _, err := range plan.Unreadable {
 		a.warnf("another base snapshot was used: %v", err)
@@ -289,70 +297,28 @@ func functionsNote(b *backup.Backup) string {
 	return "it has the newest function libraries, because they have no change log"
 }
 
-func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Plan, job *undoJob) error {
+func (a *app) undoInPlace(
+	ctx context.Context, db *client.Client, past *undo.Past, plan *undo.Plan, job *undoJob,
+) error {
+	job.only.ExpiredBy = a.Now().UnixMilli()
 	b, remove, err := a.temporaryBackup(ctx, plan, job.only)
 	defer remove()
 	if err != nil {
 		return err
 	}
+	if err := past.Reserve(putback.Memory(plan.Written)); err != nil {
+		return explainMemory(err)
+	}
 	var p loader.Progress
 	end := a.statusLine().update(func(elapsed time.Duration) string {
 		return progressText("entries", p.Loaded.Load(), 0, false, elapsed)
 	})
-	counts, err := putback.Put(ctx, db, b, putback.Options{
+	result, err := putback.Put(ctx, db, b, putback.Options{
 		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.Now, Progress: &p,
 	})
 	end()
 	if err != nil {
 		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
 	}
-	kept := []map[string]any{}
-	for _, stored := range counts.Kept {
-		db, key := database.Split([]byte(stored))
-		kept = append(kept, map[string]any{"database": db, "key": string(key)})
-	}
-	return a.printEither(plan.Describe()+"\n"+job.summary(counts), map[string]any{
-		"moment": momentOf(plan, b), "keys": counts, "kept": kept, "dry_run": job.dryRun,
-	})
-}
-
-// summary returns one line for each kind of key, with its count and the action taken.
-func (j *undoJob) summary(c putback.Counts) string {
-	var out strings.Builder
-	add := func(n int, kind string, changed bool, change, otherwise string) {
-		if changed && j.dryRun {
-			otherwise = "would be " + change
-		} else if changed {
-			otherwise = change
-		}
-		fmt.Fprintf(&out, "  %s: %s, %s\n", kind, countOf(n, "key"), otherwise)
-	}
-	add(c.Missing, "missing now", true, "written", "")
-	add(c.Present, "still there", j.mode() != putback.KeepPresent, "replaced", "kept (see --overwrite)")
-	out.WriteString(keptKeys(c))
-	add(c.Newer, "made later", j.exact, "deleted", "kept (see --exact)")
-	if c.Expired > 0 {
-		add(c.Expired, "expired", false, "", "left out")
-	}
-	if c.Gone > 0 {
-		add(c.Gone, "but gone meanwhile", false, "", "evicted at the memory limit, expired or deleted")
-	}
-	return out.String()
-}
-
-// keptKeys returns a line for each of the first keys that have not got their old values.
-func keptKeys(c putback.Counts) (lines string) {
-	const most = 20
-	for _, stored := range c.Kept[:min(len(c.Kept), most)] {
-		db, key := database.Split([]byte(stored))
-		lines += fmt.Sprintf("    %.100q", key)
-		if db != 0 {
-			lines += fmt.Sprintf(" in database %d", db)
-		}
-		lines += "\n"
-	}
-	if len(c.Kept) > most {
-		lines += fmt.Sprintf("    and %d more; --json names up to %d\n", c.Present-most, putback.MaxKept)
-	}
-	return lines
+	return a.printEither(job.heading(plan)+job.summary(result), job.resultJSON(momentOf(plan, b), result))
 }

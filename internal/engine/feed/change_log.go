@@ -29,6 +29,7 @@ type changeLogReader struct {
 	partition *partition.Partition
 	client    request.Client
 	flags     uint8
+	search    *changelog.Search // nil: pages have all records
 	wire.HistoryBody
 }
 
@@ -40,6 +41,11 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 		return nil, err
 	}
 	h := &changeLogReader{Feeds: s, partition: p, client: client, flags: q.Flags, HistoryBody: q.ChangeLog}
+	// Other users need whole pages, because content checks the age of their first record.
+	isSearch := h.Search != "" || h.flags&wire.HistoryEvents != 0
+	if isSearch && h.flags&wire.HistoryUndo != 0 {
+		h.search = &changelog.Search{Text: []byte(h.Search)}
+	}
 	if !client.Take(feedRequestBytes) {
 		return nil, errFeedMemory
 	}
@@ -110,7 +116,8 @@ func (h *changeLogReader) pieceOf(page *encodedPage) ([]byte, error) {
 }
 
 func (h *changeLogReader) pageKey() pageKey {
-	return pageKey{partition: h.Partition, after: h.After, form: h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)}
+	form := h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)
+	return pageKey{partition: h.Partition, after: h.After, form: form, search: h.Search}
 }
 
 func (h *changeLogReader) gap() error {
@@ -136,8 +143,8 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.data.Node.ChangeLog().TooOld(page.Records[first].Time) {
 		err = h.gap()
 	}
-	if err == nil && h.flags&wire.HistoryEvents != 0 {
-		h.onlyEvents(&page)
+	if err == nil && (h.search != nil || h.flags&wire.HistoryEvents != 0) {
+		h.continueSearch(&page)
 	}
 	if err == nil && h.flags&wire.HistoryCommands != 0 {
 		err = redo.AsCommands(h.data.Commands, &page) // this skips unread ops
@@ -192,7 +199,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryHere != 0 {
-		page, _, err := h.partition.ReadChangeLog(h.After)
+		page, _, err := h.partition.ReadChangeLog(h.After, h.search)
 		if err == nil && page.Last == h.After {
 			err = h.gap()
 		}
@@ -205,7 +212,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryConfirm == 0 {
-		if page, _, err := h.partition.ReadChangeLog(h.After); err != nil || page.Last > h.After {
+		if page, _, err := h.partition.ReadChangeLog(h.After, h.search); err != nil || page.Last > h.After {
 			return page, err
 		}
 	}
@@ -217,7 +224,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	if _, end, _ = h.partition.ChangeLog(); end.Index < h.After {
 		return changelog.Page{}, errAhead
 	}
-	page, atEnd, err := h.partition.ReadChangeLog(h.After)
+	page, atEnd, err := h.partition.ReadChangeLog(h.After, h.search)
 	if atEnd {
 		page.Complete = complete
 	}

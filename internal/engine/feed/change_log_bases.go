@@ -10,12 +10,13 @@ import (
 )
 
 // This file has the forms of HISTORY that a restore needs besides the records: the inventory, base snapshots, and
-// the search for flushes and swaps.
+// the searches for flushes and swaps, and for a key.
 
 const (
 	basePieceBytes = 1 << 20
-	// eventPages is how many pages one request searches for events.
-	eventPages = 64
+	// One request searches at most searchedPages pages, and stops when it has found foundBytes of ops.
+	searchedPages = 64
+	foundBytes    = 256 << 10
 )
 
 // errNoBase is shared, so never change it.
@@ -45,20 +46,33 @@ func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	return wire.HistoryPiece{Size: uint64(size), Data: data}, err
 }
 
-// onlyEvents removes all records from a page except flushes and swaps. If none remains, it searches the following
-// pages, too.
-func (h *changeLogReader) onlyEvents(page *changelog.Page) {
-	for left := eventPages; ; left-- {
-		page.KeepEvents()
-		if len(page.Records) > 0 || left == 0 {
+// continueSearch extends the first page of a search by the matching records of the following pages.
+func (h *changeLogReader) continueSearch(page *changelog.Page) {
+	for left := searchedPages; ; left-- {
+		if h.flags&wire.HistoryEvents != 0 {
+			page.KeepEvents()
+		}
+		if left == 0 || isFull(page) {
 			return
 		}
-		next, _, err := h.partition.ReadChangeLog(page.Last)
+		next, _, err := h.partition.ReadChangeLog(page.Last, h.search)
 		if err != nil || next.Last == page.Last { // the client's next request gets the error
 			return
 		}
 		page.Last = next.Last
-		page.Records = next.Records
+		page.Records = append(page.Records, next.Records...)
 		page.Lineage = nil // it does not cover the added pages, so the client must ask for it
 	}
+}
+
+// isFull reports whether a search has found enough records for one reply.
+func isFull(page *changelog.Page) bool {
+	size := 0
+	for i := range page.Records {
+		if page.Records[i].Unread != nil {
+			return true
+		}
+		size += len(page.Records[i].Ops)
+	}
+	return size >= foundBytes
 }

@@ -58,7 +58,8 @@ type pageKey struct {
 	partition uint32
 	after     uint64
 	form      uint8 // the flags that change the content
-	segment   int   // from 1, for the commands of one segment; 0: the page itself
+	search    string
+	segment   int // from 1, for the commands of one segment; 0: the page itself
 }
 
 type keptPage struct {

@@ -74,12 +74,14 @@ func (p *Partition) lineage() changelog.Lineage {
 
 // ReadChangeLog is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
 // is missing. The page has a lineage, unless it ends after the replica's last entry.
-func (p *Partition) ReadChangeLog(after uint64) (page changelog.Page, atEnd bool, err error) {
+func (p *Partition) ReadChangeLog(
+	after uint64, search *changelog.Search,
+) (page changelog.Page, atEnd bool, err error) {
 	track, _, err := p.ChangeLog()
 	if err != nil {
 		return page, false, err
 	}
-	page, atEnd, err = track.Read(after)
+	page, atEnd, err = track.Read(after, search)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := p.group

@@ -5,7 +5,7 @@
 //	t := r.Track(partition)
 //	err = t.Apply(group, table, entry, sink) // instead of statemachine.Group.Apply
 //	go r.Run(ctx)                            // after recovery
-//	page, err := t.Read(after)
+//	page, err := t.Read(after, nil)
 //
 // Apply only appends to a buffer. A goroutine writes the buffers within a second, without an fsync.
 //

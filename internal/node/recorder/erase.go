@@ -44,7 +44,7 @@ func (t *Track) erase(upTo int64) (cleanFrom uint64, err error) {
 	var from, last uint64 // of the kept files since the last gap
 	for _, f := range slices.Clone(t.files) {
 		page := changelog.Page{After: f.name.After, Last: f.name.After}
-		_ = t.readFile(f, &page) // the page has the records before an error
+		_ = t.readFile(f, &page, nil) // the page has the records before an error
 		isEmpty := len(page.Records) == 0
 		unreadable := isEmpty && page.Last < f.last
 		if unreadable || (!isEmpty && page.Records[0].Time <= upTo) {

@@ -60,7 +60,7 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 	g.track.Seal(t.Context())
 
 	g.expect(Range{0, 2})
-	page, _, err := g.track.Read(0)
+	page, _, err := g.track.Read(0, nil)
 	if err == nil {
 		err = page.Records[0].Load()
 	}

@@ -58,8 +58,8 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 // Read returns the next records after an index: about 256 KiB, or one larger record. They may not be safe in
 // the log yet. If the change log ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
 // higher, or the error is a *changelog.GapError. atEnd is true if the page has all that was recorded before.
-// Large ops stay in the file: see changelog.Record.Unread.
-func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) {
+// Large ops stay in the file: see changelog.Record.Unread. search may be nil.
+func (t *Track) Read(after uint64, search *changelog.Search) (page changelog.Page, atEnd bool, err error) {
 	t.lockToFlush()
 	defer t.io.Unlock()
 	page = changelog.Page{After: after, Last: after}
@@ -69,7 +69,7 @@ func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) 
 	}
 	if at := slices.IndexFunc(t.files, func(f *file) bool { return after < f.last }); at >= 0 {
 		f := t.files[at]
-		if err := t.readFile(f, &page); err != nil && page.Last == after {
+		if err := t.readFile(f, &page, search); err != nil && page.Last == after {
 			t.r.countGap(t.partition, fmt.Errorf("read %s: %w", t.r.path(f.name), err))
 		}
 	}
@@ -80,7 +80,7 @@ func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) 
 }
 
 // readFile extends an empty page by blocks of a file, unless a change between the two is missing. t.io is held.
-func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
+func (t *Track) readFile(f *file, page *changelog.Page, search *changelog.Search) (err error) {
 	in, err := t.r.FS.Open(t.r.path(f.name))
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
 	first, err := f.locate(in, max(page.After, f.name.After))
 	for offset := first; err == nil && page.Last < f.last && offset-first < pageBytes; {
 		var block changelog.Page
-		if block, offset, err = changelog.ReadBlockLazily(in, offset, f.size); err != nil {
+		if block, offset, err = search.ReadBlock(in, offset, f.size); err != nil {
 			break
 		}
 		isFirst := page.Last == page.After

@@ -73,7 +73,7 @@ func (g *rig) put(n int, value []byte) {
 // read returns the index up to which the change log has a record for each index after one, and the error there.
 func (g *rig) read(after uint64) (last uint64, err error) {
 	for {
-		page, _, err := g.track.Read(after)
+		page, _, err := g.track.Read(after, nil)
 		if err != nil || page.Last == after {
 			return after, err
 		}

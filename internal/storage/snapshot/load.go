@@ -48,12 +48,7 @@ type File interface {
 
 // LoadFile is Load for an open file, which it closes.
 func LoadFile(f File, open func(Meta) (Sink, error)) (Meta, error) {
-	r, err := newReader(f, f.Name())
-	if err != nil {
-		return Meta{}, err
-	}
-	defer r.Close()
-	return r.load(context.Background(), open, nil, 0)
+	return LoadFiltered(f, nil, open)
 }
 
 // VerifyFile is Verify for an open file, which it closes.

@@ -49,6 +49,9 @@ type fileReader struct {
 	large      []byte // a large entry, assembled from its pieces
 	largeBytes int64  // its complete length, according to its first piece
 
+	filter      LargeFilter // nil: all large entries are read
+	bytesToSkip uint64      // the rest of a large entry that filter does not want
+
 	helpers *helpers // nil: the reader passes all entries to the sink itself
 }
 
@@ -319,6 +322,9 @@ func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []sto
 // piece adds a block to a large entry, and passes the entry to sink when it is complete. The buffer
 // grows with the pieces.
 func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
+	if skipped, err := r.skipPiece(bh, body); skipped || err != nil {
+		return err
+	}
 	first := bh.kind == kindFirst
 	if first != (r.large == nil) || first != (bh.entries == 1) || bh.entries > 1 {
 		return corrupt(r.path, at, "a piece of a large entry is out of place")

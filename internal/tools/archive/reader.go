@@ -42,6 +42,7 @@ type track struct {
 
 	mu    sync.Mutex
 	ahead map[object]changelog.Page // guarded by mu
+	after uint64                    // guarded by mu; of the previous Read
 }
 
 // Open lists all objects of a timeline of an archive; "": of its only one. The error matches ErrNoArchive if
@@ -249,7 +250,14 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 	t := r.tracks[partition]
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	backward := after < t.after
+	t.after = after
 	if _, ok := t.ahead[rest[0]]; !ok {
+		if backward { // undo also reads the records from the newest to the oldest
+			end := len(t.objects) - len(rest) + 1
+			rest = slices.Clone(t.objects[max(end-atOnce, 0):end])
+			slices.Reverse(rest)
+		}
 		if err := r.readAhead(ctx, partition, rest); err != nil {
 			return changelog.Page{}, err
 		}

@@ -16,8 +16,14 @@
 // after the cut. Plan looks beyond the cut for that, and then begins again with an older base snapshot. An archive may
 // lack these parts, so its base snapshots record how far the other partitions must reach (FromArchive).
 //
-// Write replays one partition at a time, so it needs the memory of the largest. A partition that was split
-// off after its parent's base snapshot begins with a copy of the parent's keys, and needs the memory of both.
+// # Memory
+//
+// Write replays one partition at a time. It loads only the selected keys and the keys that they were derived from, for
+// example by RENAME or SWAPDB (needs.go). It skips large values of other keys without reading them into memory, except
+// in the records of an archive, and frees keys as they expire. So its peak is the largest size that the needed keys of
+// a partition had between the base snapshot and the cut. A partition that was split off after its parent's base
+// snapshot begins with a copy of the parent's keys, and needs the memory of both. If Past.FreeMemory runs out, the
+// replay stops with ErrMemory.
 //
 // # Invariants
 //
@@ -35,6 +41,8 @@
 // Past.History lists the changes of a key, and Plan.Value returns its value. A key has the same slot in all databases,
 // so History reads only its partition, and that partition's ancestors up to their splits. So does the plan for a time
 // with Target.Only, except for the check for a former standby. History continues after a gap, and reports it.
+// The nodes leave out most other records (changelog.Search), and Filter decides which commands count as changes.
+// Write.Before is the target that reverts a change, and Past.Reverted recognizes the result of an earlier undo.
 //
 // # The age of a target
 //

@@ -20,6 +20,8 @@ type Event struct {
 	ID      uint64    `json:"id"` // the index of its record in partition 0
 	Time    time.Time `json:"time"`
 	Command string    `json:"command"` // such as "FLUSHDB 3"
+	// Databases are those that the event has flushed or swapped, in ascending order.
+	Databases []int `json:"databases"`
 	// GapFollows is true if the change log lacks records after the event, so it may not be the last event.
 	GapFollows bool `json:"gap_follows,omitempty"`
 	// User and Client are empty if the node that had the request does not answer, or has lost it in a crash.
@@ -94,9 +96,15 @@ func (p *Past) spanFrom(partition int, index uint64) (after uint64, ok bool) {
 func appendEvent(events []Event, r *changelog.Record) ([]Event, error) {
 	commands, err := changelog.DecodeCommands(r.Ops)
 	var texts []string
+	affected := databases(r.Flushed)
 	for _, c := range commands {
 		if len(c.Keys) > 0 {
 			continue
+		}
+		for number := range database.Count {
+			if filter := (Filter{Key: Key{Database: number}}); filter.Selects(c.Database, c.Args) {
+				affected |= databaseSet(number)
+			}
 		}
 		text := string(bytes.Join(c.Args, []byte(" ")))
 		if text == "FLUSHDB" {
@@ -105,22 +113,21 @@ func appendEvent(events []Event, r *changelog.Record) ([]Event, error) {
 		texts = append(texts, text)
 	}
 	if r.Flushed != 0 {
-		texts = append(texts, flushesOf(r.Flushed)+" (script or transaction)")
+		texts = append(texts, flushesOf(databases(r.Flushed))+" (script or transaction)")
 	}
 	e := Event{ID: r.Index, Time: time.UnixMilli(r.Time), Command: strings.Join(texts, ", "), batch: r.Batch}
+	e.Databases = affected.numbers()
 	return append(events, e), err
 }
 
 // flushesOf describes changelog.Record.Flushed.
-func flushesOf(databases uint16) string {
-	if databases == 1<<database.Count-1 {
+func flushesOf(flushed databases) string {
+	if flushed == allDatabases {
 		return "FLUSHALL"
 	}
 	var texts []string
-	for number := range database.Count {
-		if databases&(1<<number) != 0 {
-			texts = append(texts, "FLUSHDB "+strconv.Itoa(number))
-		}
+	for _, number := range flushed.numbers() {
+		texts = append(texts, "FLUSHDB "+strconv.Itoa(number))
 	}
 	return strings.Join(texts, ", ")
 }

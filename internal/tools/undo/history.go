@@ -1,17 +1,13 @@
 package undo
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -24,10 +20,9 @@ import (
 // HistoryOptions limit a History, and so its memory.
 type HistoryOptions struct {
 	Since       time.Time // zero: as far back as the setting history allows
+	Until       time.Time // the last millisecond; zero: no limit
 	MaxChanges  int       // the newest ones are kept
-	MaxArgBytes int       // of each change
-	// A record above MaxRecordBytes is only searched for the name of the key. 0: no limit.
-	MaxRecordBytes int64
+	MaxArgBytes int       // of each change; at most wire.MaxKeyBytes
 }
 
 // History lists the changes of a key. Its times are log times in unix ms.
@@ -40,14 +35,17 @@ type History struct {
 
 // Change is a command of the change feed.
 type Change struct {
-	Time         int64    `json:"time_ms"`
-	Database     int      `json:"db"`            // for MOVE and COPY, that of the source
-	Args         [][]byte `json:"args"`          // nil: a record above MaxRecordBytes may have changed the key
+	Time         int64    `json:"time_ms"` // that of Event, if there is one
+	Database     int      `json:"db"`      // for MOVE and COPY, that of the source
+	Args         [][]byte `json:"args"`
 	OmittedBytes int      `json:"omitted_bytes"` // beyond MaxArgBytes
 	Event        *Event   `json:"event"`         // the flush or swap of the same transaction, if it is known
 
 	partition int
 	record    changelog.Record // without its ops
+	replaces  bool             // it sets or deletes the key, whatever its value was
+	// opsBefore is its position in the record if the earlier ops may be from other requests, and otherwise 0.
+	opsBefore int
 }
 
 // Gap is a period for which no node that answers has all records.
@@ -76,7 +74,7 @@ func (h *History) Notes() []string {
 }
 
 // History returns the changes of a key, with the flushes and swaps of its database. It returns none that is older
-// than the setting history allows. Besides the result, it holds one page or large record in memory.
+// than the setting history allows. Besides the result, it holds a few MiB in memory, however large the records are.
 func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History, error) {
 	cluster, ok := p.Source.(*running)
 	if !ok {
@@ -86,7 +84,9 @@ func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History
 	if err != nil {
 		return nil, err
 	}
-	s := &historySearch{past: p, options: o, database: key.Database, stored: key.Stored()}
+	s := &historySearch{past: p, options: o, filter: Filter{Key: key}, stored: key.Stored()}
+	s.sharesRecords = cluster.nodes > 1
+	s.ops.Commands = types.Table()
 	s.Since = max(p.Oldest, o.Since.UnixMilli())
 	_, spans = p.fromNewestBase(spans, Target{time: s.Since - 1})
 	for _, span := range spans {
@@ -107,17 +107,20 @@ type historySearch struct {
 	History
 	past     *Past
 	options  HistoryOptions
-	database int
+	filter   Filter
 	stored   []byte
-	effect   command.Effect
+	ops      redo.OpReader
 	lastTime int64 // of the last record
 	inGap    bool  // no record has followed the last gap
+	// sharesRecords is set for a cluster, whose leaders put concurrent and pipelined writes into one log entry.
+	sharesRecords bool
 }
 
 // readSpan searches a span, and continues after each gap.
 func (s *historySearch) readSpan(ctx context.Context, cluster *running, span changelog.Span) error {
 	visit := func(r *changelog.Record) error { return s.visit(span.Partition, r) }
 	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: s.past.hasGapAfter, Lazy: true}
+	o.Search = command.AppendBytes(nil, s.stored) // as an op encodes it
 	source := changelog.OpenHistory(cluster.db, o)
 	for {
 		err := eachRecord(ctx, source, span, 0, visit)
@@ -159,112 +162,57 @@ func (s *historySearch) visit(partition int, r *changelog.Record) error {
 		s.inGap = false
 	}
 	s.lastTime = r.Time
-	if r.Time < s.Since {
+	isTooLate := !s.options.Until.IsZero() && r.Time > s.options.Until.UnixMilli()
+	if r.Time < s.Since || isTooLate {
 		return nil
 	}
-	if limit := s.options.MaxRecordBytes; limit > 0 && r.Unread != nil && r.Unread.Size() > limit {
-		return s.skim(partition, *r)
-	}
-	if err := r.Load(); err != nil {
-		return err
-	}
-	for ops := r.Ops; len(ops) > 0; {
-		rest, err := s.effect.Decode(ops)
-		if err == nil && s.changesKey(&s.effect) {
-			err = s.add(partition, *r, ops[:len(ops)-len(rest)])
-		}
-		if err != nil {
-			return fmt.Errorf("record %d of partition %d: %w", r.Index, partition, err)
-		}
-		ops = rest
-	}
-	return nil
-}
-
-// skim searches a record for the name of the key, one chunk at a time.
-func (s *historySearch) skim(partition int, r changelog.Record) error {
-	const chunkBytes = 256 << 10
-	name := command.AppendBytes(nil, s.stored)
-	ops := bufio.NewReaderSize(r.Unread, chunkBytes+len(name))
-	for found := r.AllKeys; !found; {
-		chunk, err := ops.Peek(ops.Size())
-		found = bytes.Contains(chunk, name)
-		switch {
-		case found:
-		case err == io.EOF:
+	// A record does not say whether it is one transaction. But few transactions discard their own write to a key, so
+	// an op that replaces the key counts as a new request, unless a batch or a time proves a transaction.
+	mayBeShared := s.sharesRecords && len(r.Batch.Members) == 0
+	position := -1
+	err := s.ops.Each(r, func(op *redo.Op) error {
+		position++
+		mayBeShared = mayBeShared && op.Name != "time"
+		hasKey := slices.ContainsFunc(op.Accesses, func(a redo.Access) bool { return bytes.Equal(a.Key, s.stored) })
+		if !hasKey && op.Name != "flush" && op.Name != "swap" {
 			return nil
-		case err != nil:
-			return err
-		default:
-			_, _ = ops.Discard(chunkBytes) // cannot fail: these bytes are buffered
 		}
+		change := Change{Time: r.Time, Database: s.filter.Database, partition: partition, record: *r}
+		change.replaces = len(op.Accesses) == 1 && op.Accesses[0].Replaces
+		if change.replaces && mayBeShared {
+			change.opsBefore = position
+		}
+		return s.add(change, op)
+	})
+	if err != nil {
+		return fmt.Errorf("partition %d: %w", partition, err)
 	}
-	size := int(r.Unread.Size())
-	r.Unread = nil
-	s.keep(Change{Time: r.Time, Database: s.database, OmittedBytes: size, partition: partition, record: r})
 	return nil
 }
 
-func (s *historySearch) changesKey(e *command.Effect) bool {
-	switch e.Name {
-	case "time":
-		return false
-	case "flush":
-		return e.A == s.database || e.A == database.All
-	case "swap":
-		return e.A == s.database || e.B == s.database
-	case "call":
-		return s.writesKey(e.Args)
-	}
-	return bytes.Equal(e.Key, s.stored)
-}
-
-// writesKey reports whether a command has the key, other than as a mere source such as that of COPY.
-func (s *historySearch) writesKey(args [][]byte) bool {
-	spec, err := types.Table().Resolve(args)
-	if err != nil {
-		return true // so that its conversion reports the error
-	}
-	var hasKey, hasDestination bool
-	keys := spec.KeysOf(args)
-	for i := range keys.Len() {
-		isKey := bytes.Equal(keys.At(i), s.stored)
-		isDestination := !strings.HasPrefix(spec.FlagsOfKey(args, i), "RO")
-		if isKey && isDestination {
-			return true
-		}
-		hasKey = hasKey || isKey
-		hasDestination = hasDestination || isDestination
-	}
-	return hasKey && !hasDestination // the flags of a few writes, such as XREADGROUP, name no destination
-}
-
-// add appends the change for an op of a record. s.effect is the decoded op.
-func (s *historySearch) add(partition int, r changelog.Record, op []byte) (err error) {
-	r.Ops = nil
-	change := Change{Time: r.Time, Database: s.database, partition: partition, record: r}
-	if e := &s.effect; e.Name == "store" && e.Kind != store.KindString && len(e.Value) > s.options.MaxArgBytes {
+// add completes the change for an op and appends it, if the filter selects it.
+func (s *historySearch) add(change Change, op *redo.Op) error {
+	change.record.Ops = nil
+	change.record.Unread = nil
+	if op.Name == "store" && op.Kind != store.KindString && len(op.Value) > s.options.MaxArgBytes {
 		// The payload of RESTORE would take several copies of the value, only to be cut off.
-		_, name := database.Split(s.stored)
-		change.Args = [][]byte{[]byte("RESTORE"), name}
-		change.OmittedBytes = len(e.Value)
+		change.Args = [][]byte{[]byte("RESTORE"), []byte(s.filter.Name)}
+		change.OmittedBytes = len(op.Value)
 	} else {
-		r.Ops = op
-		err = redo.EachCommand(types.Table(), &r, func(c *changelog.Command) {
-			change.Database = c.Database
-			change.Args, change.OmittedBytes = copyArgs(c.Args, s.options.MaxArgBytes)
-		})
+		c, err := op.Command(types.Table())
+		if err != nil || !s.filter.Selects(c.Database, c.Args) {
+			return err
+		}
+		change.Database = c.Database
+		change.Args, change.OmittedBytes = copyArgs(c.Args, s.options.MaxArgBytes)
 	}
-	s.keep(change)
-	return err
-}
-
-func (s *historySearch) keep(change Change) {
+	change.OmittedBytes += int(op.Omitted)
 	s.Changes = append(s.Changes, change)
 	if len(s.Changes) > s.options.MaxChanges {
 		s.Changes = s.Changes[1:]
 		s.Omitted++
 	}
+	return nil
 }
 
 // copyArgs copies the first bytes of a command, and counts the others. An empty argument counts as one byte.
@@ -301,6 +249,7 @@ func (p *Past) addEvents(ctx context.Context, cluster *running, changes []Change
 		}
 		if at := slices.IndexFunc(events, c.isPartOf); at >= 0 {
 			changes[i].Event = &events[at]
+			changes[i].Time = events[at].Time.UnixMilli() // the partitions may differ, but a time must name the event
 		}
 	}
 	return err

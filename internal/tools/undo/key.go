@@ -151,19 +151,23 @@ func (r *running) canPlanKey(ctx context.Context, target Target) bool {
 	if target.key == nil || target.event != 0 {
 		return false
 	}
+	if target.change != 0 {
+		return true
+	}
 	t, err := r.db.Topology(ctx)
 	return err == nil && !t.Standby
 }
 
-// planKey is Plan for a single key and a time. One key cannot show a torn transaction, so the plan leaves out the
-// partitions that never had the key. It includes exactly the changes that History lists up to that time.
+// planKey is Plan for a single key, and a time or a change. One key cannot show a torn transaction, so the plan leaves
+// out the partitions that never had the key. It includes exactly the changes that History lists up to the target.
 func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*Plan, error) {
 	spans, err := cluster.spansOf(ctx, *target.key, p.Roots)
 	if err != nil {
 		return nil, err
 	}
 	base, spans := p.fromNewestBase(spans, target)
-	plan := &Plan{past: p, target: target, bases: map[int]changelog.BaseSnapshot{base.Partition: base}}
+	plan := &Plan{past: p, pages: newPageLog(p.Source), target: target}
+	plan.bases = map[int]changelog.BaseSnapshot{base.Partition: base}
 	if base.Time != 0 {
 		plan.Time = time.UnixMilli(base.Time)
 	}
@@ -171,7 +175,7 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 	var hasRecords, hasBatches bool
 	for _, span := range spans {
 		cut := changelog.Cursor{Partition: span.Partition, Index: span.After}
-		err := eachRecord(ctx, p.Source, span, timeline, func(r *changelog.Record) error {
+		err := eachRecord(ctx, plan.pages, span, timeline, func(r *changelog.Record) error {
 			if target.excludes(span.Partition, r) {
 				return errFound
 			}
@@ -192,7 +196,8 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 	}
 	slices.SortFunc(plan.Cut, func(a, b changelog.Cursor) int { return a.Partition - b.Partition })
 	// A standby applies each write in a batch with its state. A base snapshot does not show how it was written.
-	if hasBatches || (!hasRecords && base.Index > 0) {
+	mayBeStandby := hasBatches || (!hasRecords && base.Index > 0)
+	if mayBeStandby && target.isTime() {
 		return plan, plan.checkFormerStandby(ctx, cluster)
 	}
 	return plan, nil

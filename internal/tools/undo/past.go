@@ -37,6 +37,8 @@ type Past struct {
 	changelog.Inventory // of all nodes
 	// In a running cluster, Ends are after all transactions of which a base snapshot has a part.
 	Ends changelog.Position
+	// FreeMemory returns how many more bytes the process may use. The caller may set it; nil means no limit.
+	FreeMemory func() int64
 
 	events  changelog.Source // has only the flushes and swaps, as commands
 	archive *archive.Reader  // nil: the source is a running cluster
@@ -55,9 +57,10 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 // wait for the leaders of all partitions.
 func OpenForKey(ctx context.Context, db *client.Client) (*Past, error) {
 	p := &Past{}
-	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: p.hasGapAfter}
-	source := &running{changelog.OpenHistory(db, o), db}
+	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: p.hasGapAfter, Lazy: true}
+	source := &running{History: changelog.OpenHistory(db, o), db: db}
 	p.Source = source
+	o.Lazy = false
 	o.Flags |= wire.HistoryEvents | wire.HistoryCommands
 	p.events = changelog.OpenHistory(db, o)
 	var err error
@@ -79,12 +82,14 @@ func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err e
 		return all, err
 	}
 	all.Oldest = math.MaxInt64
+	r.nodes = 0
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
 			var one changelog.Inventory
 			if err := in.Decode(&one); err != nil {
 				return all, fmt.Errorf("the list of a node's change log: %w", err)
 			}
+			r.nodes++
 			all.ClusterID = one.ClusterID
 			all.Roots = min(one.Roots, changelog.MaxPartitions)
 			all.Oldest = min(all.Oldest, one.Oldest)
@@ -139,7 +144,8 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 // running is a running cluster as a Source.
 type running struct {
 	changelog.History
-	db *client.Client
+	db    *client.Client
+	nodes int // that have sent an inventory
 }
 
 func (r *running) Functions(ctx context.Context) ([]byte, error) {

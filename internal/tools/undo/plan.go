@@ -17,7 +17,14 @@ type Target struct {
 	event uint64          // Event.ID; 0: the state at time
 	batch changelog.Batch // of the event
 	key   *Key            // nil: all keys
+	// change is the index of the first excluded record in the partitions of key; 0: the target is not a change.
+	change uint64
+	// keptOps is the number of ops of that record which the state includes nevertheless.
+	keptOps int
 }
+
+// isTime reports whether the target is the state at a time, rather than before an event or a change.
+func (t Target) isTime() bool { return t.event == 0 && t.change == 0 }
 
 // Only returns a target whose state may lack all other keys. A nil key stands for all keys.
 func (t Target) Only(key *Key) Target {
@@ -30,6 +37,9 @@ func At(t time.Time) Target { return Target{time: t.UnixMilli()} }
 
 // excludes reports whether a record is after the target. An event's batch stops the other partitions.
 func (t Target) excludes(partition int, r *changelog.Record) bool {
+	if t.change != 0 {
+		return r.Index > t.change || (r.Index == t.change && t.keptOps == 0)
+	}
 	if t.event != 0 {
 		return partition == 0 && r.Index >= t.event
 	}
@@ -44,7 +54,8 @@ func (t Target) allows(b *changelog.BaseSnapshot) bool {
 		return false
 	}
 	includesEvent := t.event != 0 && b.Partition == 0 && b.Index >= t.event
-	return b.Time <= t.time && !includesEvent
+	includesChange := t.change != 0 && b.Index >= t.change
+	return b.Time <= t.time && !includesEvent && !includesChange
 }
 
 // Plan describes how to restore a state. Its records have been read once.
@@ -55,8 +66,11 @@ type Plan struct {
 
 	// Unreadable has the errors of the base snapshots that Write has replaced by others.
 	Unreadable []error
+	// Written is set by Write.
+	Written Size
 
 	past    *Past
+	pages   *pageLog // the source from which the plan has read its records
 	target  Target
 	bases   map[int]changelog.BaseSnapshot // the other partitions begin with a split
 	splitAt map[int]int64                  // the time of each split in the records, by the new partition; unix ms
@@ -72,7 +86,7 @@ func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	}
 	left := p.candidates(target)
 	for {
-		plan := &Plan{past: p, target: target, bases: left.newest()}
+		plan := &Plan{past: p, pages: newPageLog(p.Source), target: target, bases: left.newest()}
 		late, err := plan.cut(ctx)
 		if err != nil {
 			return nil, err
@@ -160,7 +174,7 @@ func (p *Plan) cut(ctx context.Context) (late []int, err error) {
 	m.Stop = func(partition int, r *changelog.Record) bool {
 		return p.target.excludes(partition, r) || beyondEnd(partition, r)
 	}
-	err = changelog.Drain(ctx, p.past.Source, m, func(t *changelog.Transaction) error {
+	err = changelog.Drain(ctx, p.pages, m, func(t *changelog.Transaction) error {
 		latest = max(latest, t.Time())
 		if split := t.Parts[0].Split; split.At != 0 {
 			born[split.Into] = true

@@ -23,7 +23,20 @@ type Value struct {
 // Value returns the value of a key in the state. Keys and fields expire by the time of the target. protocol is the
 // version of RESP for the reply.
 func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err error) {
-	err = p.withReadableBases(ctx, func() error {
+	const replyCopies = 8 // an estimate of the memory for a reply and its text, in multiples of the value
+	err = p.withKey(ctx, key, p.target.time, func(k lockedKey) error {
+		if err := p.past.Reserve(replyCopies * k.bytes); err != nil {
+			return err
+		}
+		v, err = k.read(key.Stored(), protocol)
+		return err
+	})
+	return v, err
+}
+
+// withKey replays a key, and passes it to use. now is the time by which it expires, in unix ms.
+func (p *Plan) withKey(ctx context.Context, key Key, now int64, use func(lockedKey) error) error {
+	return p.withReadableBases(ctx, func() error {
 		table := store.New(store.Options{Stripes: 1})
 		defer table.Close()
 		w := p.newWriter(loading{table.LoadAll}, Selection{Key: &key})
@@ -34,10 +47,8 @@ func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err e
 		}
 		stripe, hash := table.LockKey(key.Stored())
 		defer stripe.Unlock()
-		v, err = lockedKey{stripe, hash, p.target.time}.read(key.Stored(), protocol)
-		return err
+		return use(lockedKey{stripe, hash, now, w.size.Largest})
 	})
-	return v, err
 }
 
 // lockedKey is the command.Data for one key at a time in unix ms.
@@ -45,6 +56,7 @@ type lockedKey struct {
 	stripe *store.Stripe
 	hash   uint64
 	now    int64
+	bytes  int64 // of its value
 }
 
 func (k lockedKey) Find(key []byte, e *store.Entry) (*store.Stripe, uint64, bool) {

@@ -2,6 +2,7 @@ package undo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -24,6 +24,9 @@ type Selection struct {
 	Prefixes  []string
 	Databases []int
 	Key       *Key // if it is set, no other key is selected
+	// ExpiredBy is a time in unix ms at which the state will be used. To save memory, the keys that have expired by
+	// then may get an empty string as their value. Zero keeps all values.
+	ExpiredBy int64
 }
 
 // All reports whether every key is selected.
@@ -35,9 +38,13 @@ func (s *Selection) Has(stored []byte) bool {
 	if s.Key != nil {
 		return db == s.Key.Database && string(key) == s.Key.Name
 	}
-	begins := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
 	inDatabase := (len(s.Databases) == 0 && db < database.Count) || slices.Contains(s.Databases, db)
-	return inDatabase && (len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
+	return inDatabase && s.hasPrefix(key)
+}
+
+func (s *Selection) hasPrefix(name []byte) bool {
+	begins := func(prefix string) bool { return bytes.HasPrefix(name, []byte(prefix)) }
+	return len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins)
 }
 
 // maxLostUploads is how often Write begins again because the store has lost an upload.
@@ -45,6 +52,7 @@ const maxLostUploads = 3
 
 // Write writes the selected keys of the state as a backup. dir must be empty or missing, and stays so after
 // an error. If a base snapshot is damaged or its node is gone, Write makes a new plan without it, and begins again.
+// It returns ErrMemory if the selected keys of a partition do not fit.
 func (p *Plan) Write(
 	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
 ) (m *backup.Manifest, err error) {
@@ -115,6 +123,7 @@ func (p *Plan) write(
 			return nil, errors.Join(err, out.Abandon())
 		}
 	}
+	p.Written = w.size
 	return out.Finish(functions, p.past.VersionOffset)
 }
 
@@ -129,71 +138,60 @@ type writer struct {
 	out     output
 	only    Selection
 	cut     map[int]changelog.Cursor
+	ops     redo.OpReader
 	applier *redo.Applier
+	tables  *store.Memory
+	memory  memoryGuard
+	size    Size // of the keys that out has received
+
+	// These are results of the analysis.
+	read          *nameSet // the keys whose value or expiry is used by an op
+	clockWentBack bool
+	stepBytes     int64 // an upper bound for the memory that it has used
 }
 
 func (p *Plan) newWriter(out output, only Selection) *writer {
-	return &writer{Plan: p, out: out, only: only, cut: byPartition(p.Cut), applier: redo.NewApplier(types.Table())}
-}
-
-func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) error {
-	table := store.New(store.Options{})
-	defer func() { table.Close() }()
-	if base.Index > 0 {
-		f, err := w.past.Source.OpenBase(ctx, base)
-		if err != nil {
-			return &baseError{base, err}
-		}
-		_, err = snapshot.LoadFile(f, func(m snapshot.Meta) (snapshot.Sink, error) {
-			if int(m.Group) != base.Partition+1 || m.Index != base.Index {
-				return nil, fmt.Errorf("%s has partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
-			}
-			table.Close()
-			table = store.New(store.Options{SizeHint: int(m.Entries)})
-			table.SetTime(m.Timestamp)
-			return table.LoadAll, nil
-		})
-		if err != nil {
-			return &baseError{base, err}
-		}
+	return &writer{
+		Plan: p, out: out, only: only, cut: byPartition(p.Cut),
+		ops: redo.OpReader{Commands: types.Table()}, applier: redo.NewApplier(types.Table()),
+		tables: store.NewMemory(0), memory: memoryGuard{free: p.past.FreeMemory}, read: new(nameSet),
 	}
-	return w.replay(ctx, table, base.Cursor)
 }
 
-// freeAfterBytes is the size of the ops after which replay frees the values that they have deleted.
-const freeAfterBytes = 64 << 10
-
-// replay applies the records from a cursor to the cut, and writes the partition's file. It also writes those
-// of the children without a base snapshot.
-func (w *writer) replay(ctx context.Context, table *store.Table, at changelog.Cursor) error {
-	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
-	span := changelog.Span{Partition: at.Partition, After: at.Index, Last: w.cut[at.Partition].Index}
-	applied := 0
-	err := eachRecord(ctx, w.past.Source, span, 0, func(r *changelog.Record) error {
-		if err := w.applier.Apply(table, r); err != nil {
-			return fmt.Errorf("partition %d: %w", at.Partition, err)
-		}
-		applied += len(r.Ops)
-		if applied >= freeAfterBytes {
-			table.FreeGarbage()
-			applied = 0
-		}
-		if r.Split.At == 0 {
+// eachOp visits the ops of a record that are before the target.
+func (w *writer) eachOp(r *changelog.Record, visit func(*redo.Op) error) error {
+	count := 0
+	return w.ops.Each(r, func(op *redo.Op) error {
+		count++
+		if r.Index == w.target.change && count > w.target.keptOps {
 			return nil
 		}
-		err := w.split(ctx, table, r, end)
-		end = r.Split.At
-		return err
+		return visit(op)
 	})
-	if err != nil {
-		return err
-	}
-	if err := w.checkStandby(table); err != nil {
-		return err
-	}
-	entries := filtered{table.NewView(), func(key []byte) bool { return ring.Slot(key) < end && w.only.Has(key) }}
+}
+
+// emit passes the selected keys of a table to w.out, as far as they belong to a partition.
+func (w *writer) emit(ctx context.Context, partition int, table *store.Table, belongs func(key []byte) bool) error {
+	var valueBytes int64 // of the current key, which may have several parts
+	var errMemory error  // the output takes memory too if it is a file in a tmpfs
+	entries := filtered{table.NewView(), func(e *store.Entry) bool {
+		if errMemory != nil || !belongs(e.Key) || !w.only.Has(e.Key) {
+			return false
+		}
+		if e.Part != store.NextPart {
+			w.size.Keys++
+			w.size.NameBytes += int64(len(e.Key))
+			valueBytes = 0
+		}
+		valueBytes += int64(len(e.Value))
+		w.size.Largest = max(w.size.Largest, valueBytes)
+		w.size.Bytes += int64(len(e.Key) + len(e.Value))
+		errMemory = cmp.Or(w.memory.reserve(2*int64(len(e.Value))), w.memory.check(w.size.Bytes))
+		return errMemory == nil
+	}}
 	defer entries.Close()
-	return w.out.Add(ctx, at.Partition, span.Last, entries)
+	err := w.out.Add(ctx, partition, w.cut[partition].Index, entries)
+	return cmp.Or(errMemory, err)
 }
 
 // checkStandby refuses the state of a standby that has writes after the target. A standby's log time is
@@ -207,7 +205,7 @@ func (w *writer) checkStandby(table *store.Table) error {
 		CompleteMs int64 `json:"complete_ms"`
 	}
 	found := stripe.Find(hash, key, &e) && json.Unmarshal(e.Value, &state) == nil
-	if !found || w.target.event != 0 || state.CompleteMs <= w.target.time {
+	if !found || !w.target.isTime() || state.CompleteMs <= w.target.time {
 		return nil
 	}
 	ahead := time.Duration(state.CompleteMs-w.target.time) * time.Millisecond
@@ -215,33 +213,10 @@ func (w *writer) checkStandby(table *store.Table) error {
 		"target: use --before, an earlier time, or the change log of the source", ahead.Round(time.Millisecond))
 }
 
-// split replays a new partition, unless it has a base snapshot. It gets the parent's slots below end.
-func (w *writer) split(ctx context.Context, parent *store.Table, r *changelog.Record, end uint16) (err error) {
-	_, hasBase := w.bases[r.Split.Into]
-	_, needed := w.cut[r.Split.Into]
-	if hasBase || !needed {
-		return nil
-	}
-	child := store.New(store.Options{})
-	defer child.Close()
-	moved := filtered{parent.NewView(), func(key []byte) bool {
-		slot := ring.Slot(key)
-		return slot >= r.Split.At && slot < end
-	}}
-	for some := moved.Next(nil); len(some) > 0 && err == nil; some = moved.Next(some) {
-		err = child.LoadAll(some)
-	}
-	moved.Close()
-	if err != nil {
-		return err
-	}
-	return w.replay(ctx, child, changelog.Cursor{Partition: r.Split.Into, Index: r.Index})
-}
-
 // filtered is a table view with only some keys.
 type filtered struct {
 	*store.TableView
-	keeps func(key []byte) bool
+	keeps func(*store.Entry) bool
 }
 
 func (f filtered) Next(dst []store.Entry) []store.Entry {
@@ -250,9 +225,14 @@ func (f filtered) Next(dst []store.Entry) []store.Entry {
 		if len(dst) == 0 {
 			return dst
 		}
-		dst = slices.DeleteFunc(dst, func(e store.Entry) bool { return !f.keeps(e.Key) })
-		if len(dst) > 0 {
-			return dst
+		kept := dst[:0]
+		for i := range dst {
+			if f.keeps(&dst[i]) {
+				kept = append(kept, dst[i])
+			}
+		}
+		if len(kept) > 0 {
+			return kept
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End,
 
 // ReadPage returns a partition's next records after an index. Call AwaitDurable before they leave the node.
 func (a *ArchiveSource) ReadPage(number int, after uint64) (page changelog.Page, atEnd bool, err error) {
-	return a.at(number).ReadChangeLog(after)
+	return a.at(number).ReadChangeLog(after, nil)
 }
 
 // AwaitDurable waits until a power cut cannot undo the records of a standalone partition. With Raft it returns

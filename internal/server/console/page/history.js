@@ -37,7 +37,6 @@ function word(arg) {
 }
 
 function describe({ args, db, event, omitted_bytes: omitted }, database) {
-  if (!args) return `A write of ${bytes(omitted)} may have changed this key. It is too large for the console: use vega-client history.`;
   const remarks = [
     omitted > 0 && `${bytes(omitted)} more`,
     db >= 0 && db !== database && `in database ${db}`,

@@ -1,0 +1,45 @@
+package changelog
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestSearch_ReturnsMatchesAndTheEndsOfABlock(t *testing.T) {
+	other := Record{Ops: []byte("other")}
+	flush := Record{Ops: []byte("f"), AllKeys: true}
+	large := strings.Repeat("x", 5*256<<10-1) // a text after it lies across two chunks
+	for _, c := range []struct {
+		records []Record
+		want    string // the index of each record and the size of its ops
+	}{
+		{[]Record{other}, "1:0 "},
+		{[]Record{other, other, other}, "1:0 3:0 "},
+		{[]Record{other, other, {Ops: []byte("a key")}, other, other}, "1:0 3:5 5:0 "},
+		{[]Record{other, other, flush, {Split: Split{1, 9}}, {TimeBefore: 1}, other}, "1:0 3:1 4:0 6:0 "},
+		{[]Record{{Ops: []byte(large)}}, "1:0 "},
+		{[]Record{{Ops: []byte(large + "key")}}, "1:unread "},
+	} {
+		var records []byte
+		for i, r := range c.records {
+			r.Index = uint64(i + 1)
+			records = r.Append(records)
+		}
+		block := append(AppendBlockHead(nil, Page{Last: 9}, records), records...)
+		search := Search{Text: []byte("key")}
+		page, _, err := search.ReadBlock(bytes.NewReader(block), 0, int64(len(block)))
+		got := ""
+		for _, r := range page.Records {
+			if r.Unread != nil {
+				got += fmt.Sprintf("%d:unread ", r.Index)
+			} else {
+				got += fmt.Sprintf("%d:%d ", r.Index, len(r.Ops))
+			}
+		}
+		if got != c.want || page.Last != 9 || err != nil {
+			t.Errorf("ReadBlock() = %q up to %d, %v, want %q up to 9", got, page.Last, err, c.want)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package clientcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+)
+
+// heading returns the lines that say which state an undo restores.
+func (j *undoJob) heading(plan *undo.Plan) string {
+	switch {
+	case j.reverted != nil:
+		return "the state before this change:\n" + j.revertedLines()
+	case j.event != nil:
+		return fmt.Sprintf("%s\nonly the databases of event %d, %s (see --all-databases)\n",
+			plan.Describe(), j.event.ID, j.event.Command)
+	}
+	return plan.Describe() + "\n"
+}
+
+// revertedLines lists the reverted changes as history does.
+func (j *undoJob) revertedLines() (lines string) {
+	for _, c := range j.reverted {
+		lines += fmt.Sprintf("  %s  %s\n", archive.FormatTime(c.Time), changeText(&c, *j.only.Key))
+	}
+	return lines
+}
+
+// databaseCounts is the result for one database.
+type databaseCounts struct {
+	Database int `json:"database"`
+	putback.Counts
+}
+
+// byDatabase returns the counts of the databases that were named or have selected keys.
+func (j *undoJob) byDatabase(r *putback.Result) []databaseCounts {
+	all := []databaseCounts{}
+	for db, c := range r.Databases {
+		if c != (putback.Counts{}) || slices.Contains(j.only.Databases, db) {
+			all = append(all, databaseCounts{db, c})
+		}
+	}
+	return all
+}
+
+func (j *undoJob) resultJSON(moment time.Time, r *putback.Result) map[string]any {
+	kept := []map[string]any{}
+	for _, stored := range r.Kept {
+		db, key := database.Split([]byte(stored))
+		kept = append(kept, map[string]any{"database": db, "key": string(key)})
+	}
+	fields := map[string]any{
+		"moment": moment, "keys": r.Total(), "databases": j.byDatabase(r), "kept": kept, "dry_run": j.dryRun,
+	}
+	if j.reverted != nil {
+		fields["reverted"] = changesJSON(j.reverted)
+	}
+	return fields
+}
+
+// summary returns one line for each kind of key, with its count and the action taken, and one for each database.
+func (j *undoJob) summary(r *putback.Result) string {
+	var out strings.Builder
+	add := func(n int, kind string, changed bool, change, otherwise string) {
+		if changed && j.dryRun {
+			otherwise = "would be " + change
+		} else if changed {
+			otherwise = change
+		}
+		fmt.Fprintf(&out, "  %s: %s, %s\n", kind, countOf(n, "key"), otherwise)
+	}
+	deletes := "--exact"
+	if j.revertsLast() {
+		deletes = "--overwrite"
+	}
+	total := r.Total()
+	add(total.Missing, "missing now", true, "written", "")
+	add(total.Present, "still there", j.mode() != putback.KeepPresent, "replaced", "kept (see --overwrite)")
+	out.WriteString(keptKeys(r))
+	add(total.Newer, "made later", j.mode() == putback.Exact, "deleted", "kept (see "+deletes+")")
+	if total.Expired > 0 {
+		add(total.Expired, "expired", false, "", "left out")
+	}
+	if total.Gone > 0 {
+		add(total.Gone, "but gone meanwhile", false, "", "evicted at the memory limit, expired or deleted")
+	}
+	for _, c := range j.byDatabase(r) {
+		fmt.Fprintf(&out, "database %d: %s missing now, %s still there, %s made later\n",
+			c.Database, countOf(c.Missing, "key"), countOf(c.Present, "key"), countOf(c.Newer, "key"))
+	}
+	if j.only.Key != nil && total.Missing+total.Present+total.Expired == 0 {
+		out.WriteString("the key did not exist at that moment\n")
+		if j.to != "" {
+			out.WriteString("--to includes the change at its time: to revert that change, use --before instead\n")
+		}
+	}
+	return out.String()
+}
+
+// keptKeys returns a line for each of the first keys that have not got their old values.
+func keptKeys(r *putback.Result) (lines string) {
+	const most = 20
+	for _, stored := range r.Kept[:min(len(r.Kept), most)] {
+		db, key := database.Split([]byte(stored))
+		lines += fmt.Sprintf("    %.100q", key)
+		if db != 0 {
+			lines += fmt.Sprintf(" in database %d", db)
+		}
+		lines += "\n"
+	}
+	if len(r.Kept) > most {
+		lines += fmt.Sprintf("    and %d more; --json names up to %d\n", r.Total().Present-most, putback.MaxKept)
+	}
+	return lines
+}

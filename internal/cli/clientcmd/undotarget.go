@@ -1,0 +1,148 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// errAlreadyReverted means that an earlier run has reverted undoJob.reverted, which is the last change by a client.
+var errAlreadyReverted = errors.New("the change is already reverted")
+
+// revertedChanges limits how many changes of one transaction undo lists.
+const revertedChanges = 20
+
+// undoTarget returns the state that the options name. For an event, it may limit the job to the event's databases.
+func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
+	_, notAnID := strconv.ParseUint(job.before, 10, 64)
+	switch {
+	case job.revertsLast():
+		return a.beforeLastChange(ctx, job, past)
+	case job.to != "":
+		return a.atTime(ctx, job, past)
+	case job.before != "last" && notAnID != nil:
+		return a.beforeTime(ctx, job, past)
+	}
+	events, err := past.Events(ctx)
+	if err != nil {
+		return undo.Target{}, err
+	}
+	for _, e := range slices.Backward(events) {
+		switch {
+		case job.before == "last" && e.GapFollows:
+			hint := "a later one may be in the gap: give an id from vega-client history"
+			return undo.Target{}, refused("the change log has a gap after the last known flush or swap", hint)
+		case job.before == "last", job.before == strconv.FormatUint(e.ID, 10):
+			return job.beforeEvent(&e)
+		}
+	}
+	missing := "flush or swap"
+	if job.before != "last" {
+		missing = "event " + job.before
+	}
+	hint := "see vega-client history; for any other mistake, give a time such as --to 5m"
+	return undo.Target{}, refused("the change log has no "+missing, hint)
+}
+
+// beforeEvent returns the target before an event. Unless the user has chosen databases, it selects those of the event.
+// A backup gets all databases, because it may later replace them all.
+func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
+	key := j.only.Key
+	switch {
+	case len(j.only.Databases) > 0, j.allDatabases, j.into != "", len(e.Databases) == database.Count:
+	case key == nil:
+		j.only.Databases = e.Databases
+		j.event = e
+	case !slices.Contains(e.Databases, key.Database):
+		text := fmt.Sprintf("event %d (%s) has not changed database %d", e.ID, e.Command, key.Database)
+		return undo.Target{}, refused(text, "give the database of the key with --database")
+	}
+	return e.Before(), nil
+}
+
+// eventsAt returns the events of one millisecond, oldest first.
+func eventsAt(ctx context.Context, past *undo.Past, at time.Time) ([]undo.Event, error) {
+	events, err := past.Events(ctx)
+	return slices.DeleteFunc(events, func(e undo.Event) bool { return e.Time.UnixMilli() != at.UnixMilli() }), err
+}
+
+// atTime returns the target of --to. It rejects the exact time of an event, because the user almost certainly wants to
+// undo that event. The state after it would restore none of its keys, but would rewind the other databases.
+func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
+	at, err := pastTime("--to", job.to, a.Now())
+	_, notAnAge := time.ParseDuration(job.to)
+	if err != nil || notAnAge == nil || job.only.Key != nil || job.exact || job.into != "" {
+		return undo.At(at), err
+	}
+	events, err := eventsAt(ctx, past, at)
+	if len(events) > 0 {
+		text := fmt.Sprintf("--to %s is the state after %s", job.to, events[0].Command)
+		err = refused(text, "to undo that event, use --before instead; for the state after it, add a millisecond")
+	}
+	return undo.At(at), err
+}
+
+// beforeTime returns the target of --before with a time: the state before the key's change or the event at that time.
+// If there is neither, it is the state at the end of the previous millisecond.
+func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
+	at, err := pastTime("--before", job.before, a.Now())
+	if err != nil {
+		return undo.Target{}, usagef("--before %s: want last, the id of an event, or a past time such as "+
+			"2030-01-31T04:00:02.117Z", job.before)
+	}
+	key := job.only.Key
+	if key != nil && job.archive == "" {
+		o := undo.HistoryOptions{Since: at, Until: at, MaxChanges: revertedChanges, MaxArgBytes: changeBytesInText}
+		history, err := past.History(ctx, *key, o)
+		if err != nil {
+			return undo.Target{}, err
+		}
+		if writes := history.Writes(); len(writes) > 0 {
+			job.reverted = writes[0]
+			return job.reverted.Before(*key), nil
+		}
+	}
+	events, err := eventsAt(ctx, past, at)
+	switch {
+	case err != nil || len(events) == 0:
+		return undo.At(at.Add(-time.Millisecond)), err
+	case len(events) > 1:
+		text := fmt.Sprintf("%d events have the time %s", len(events), job.before)
+		return undo.Target{}, refused(text, "give an id from vega-client history")
+	}
+	return job.beforeEvent(&events[0])
+}
+
+// beforeLastChange returns the target before the last change of the job's key, or errAlreadyReverted.
+func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
+	key := *job.only.Key
+	o := undo.HistoryOptions{MaxChanges: revertedChanges, MaxArgBytes: changeBytesInText}
+	history, err := past.History(ctx, key, o)
+	if err != nil {
+		return undo.Target{}, err
+	}
+	writes := history.Writes()
+	if len(writes) == 0 {
+		text := fmt.Sprintf("the change log has no change to %.100q in database %d", key.Name, key.Database)
+		return undo.Target{}, refused(text, history.Notes()[0])
+	}
+	if history.HasGapAfter(writes[0]) {
+		hint := "a later one may be in the gap: give --before and a time from vega-client history KEY"
+		return undo.Target{}, refused("the change log has a gap after the last known change of the key", hint)
+	}
+	a.guardMemory(past)
+	if job.reverted, err = past.Reverted(ctx, key, writes); err != nil {
+		return undo.Target{}, explainMemory(err)
+	}
+	if job.reverted != nil {
+		return undo.Target{}, errAlreadyReverted
+	}
+	job.reverted = writes[0]
+	return job.reverted.Before(key), nil
+}

@@ -1,0 +1,31 @@
+package commandline
+
+import "testing"
+
+func TestFreeMemory_CountsOtherProcessesButNotThePageCache(t *testing.T) {
+	for name, c := range map[string]struct {
+		files   map[string]string
+		want    int64
+		limited bool
+	}{
+		"no limit": {files: map[string]string{"/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "max\n"}},
+		"version 2, the parent is fuller": {map[string]string{
+			"/proc/self/cgroup":               "0::/a/b\n",
+			"/sys/fs/cgroup/a/b/memory.max":   "800\n",
+			"/sys/fs/cgroup/a/memory.max":     "1000\n",
+			"/sys/fs/cgroup/a/memory.current": "990\n",
+			"/sys/fs/cgroup/a/memory.stat":    "file 500\nshmem 200\ninactive_file 100\nactive_file 200\n",
+		}, 210, true},
+		"version 1, path of the host": {map[string]string{
+			"/proc/self/cgroup":                           "4:memory:/docker/abc\n",
+			"/sys/fs/cgroup/memory/memory.limit_in_bytes": "1000\n",
+			"/sys/fs/cgroup/memory/memory.usage_in_bytes": "990\n",
+			"/sys/fs/cgroup/memory/memory.stat":           "inactive_file 1\ntotal_inactive_file 40\n",
+		}, -50, true},
+	} {
+		got, limited := FreeMemory(func(name string) ([]byte, error) { return []byte(c.files[name]), nil })
+		if got != c.want || limited != c.limited {
+			t.Errorf("%s: FreeMemory() = %d, %v, want %d, %v", name, got, limited, c.want, c.limited)
+		}
+	}
+}

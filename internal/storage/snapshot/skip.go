@@ -1,0 +1,43 @@
+package snapshot
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// LargeFilter decides whether an entry that exceeds a block is read into memory. e lacks its value, which has
+// valueBytes bytes. An error stops the load.
+type LargeFilter func(e *store.Entry, valueBytes int64) (wanted bool, err error)
+
+// LoadFiltered is like LoadFile, but verifies and skips the large entries that filter does not want. The Sink still
+// receives all other entries. So a caller that keeps only a few entries needs only a few MiB for any file.
+func LoadFiltered(f File, filter LargeFilter, open func(Meta) (Sink, error)) (Meta, error) {
+	r, err := newReader(f, f.Name())
+	if err != nil {
+		return Meta{}, err
+	}
+	defer r.Close()
+	r.filter = filter
+	return r.load(context.Background(), open, nil, 0)
+}
+
+// skipPiece reports whether a block belongs to a large entry that r.filter does not want.
+func (r *fileReader) skipPiece(bh blockHeader, body []byte) (skipped bool, err error) {
+	if bh.kind == kindFirst && r.filter != nil {
+		var p prefix
+		if decodePrefix(body, r.h.Index, &p) != nil || p.klen > uint64(len(body)-p.size) {
+			return false, nil // the caller reports the error
+		}
+		e := store.Entry{Key: body[p.size:][:p.klen], ExpireAt: p.expireAt, Kind: p.kind, Part: p.part()}
+		wanted, err := r.filter(&e, int64(p.vlen))
+		if wanted || err != nil {
+			return false, err
+		}
+		r.count(&e)
+		r.bytesToSkip = p.entryLen()
+	}
+	skipped = r.bytesToSkip > 0
+	r.bytesToSkip -= min(uint64(len(body)), r.bytesToSkip)
+	return skipped, nil
+}

@@ -1,0 +1,332 @@
+package undo
+
+import (
+	"bytes"
+	"context"
+	"hash/crc32"
+	"math"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
+)
+
+// A replay loads only the keys that the selected keys depend on. To find them, it first reads the records backward,
+// like the liveness analysis of a compiler. A key is live at some point in the log if its value there can affect the
+// result. For example, with the selection "price":
+//
+//	record               live before it
+//	SET draft 10         nothing
+//	SET other 20         draft
+//	RENAME draft price   draft
+//	APPEND price 0       price
+//
+// The replay then applies the ops that write a live key. Applying further ops would cost memory, but could not change
+// the result, so the analysis may overestimate which keys are live.
+
+// databases is a set of databases, with a bit for each. It never contains the database of a staging key.
+type databases uint16
+
+const allDatabases databases = 1<<database.Count - 1
+
+func databaseSet(numbers ...int) (set databases) {
+	for _, n := range numbers {
+		if n == database.All {
+			return allDatabases
+		}
+		set |= 1 << n
+	}
+	return set
+}
+
+func (set databases) numbers() (numbers []int) {
+	for n := range database.Count {
+		if set&databaseSet(n) != 0 {
+			numbers = append(numbers, n)
+		}
+	}
+	return numbers
+}
+
+// before returns the databases that were live before a flush or a swap, if the set is live after it.
+func (set databases) before(s *step) databases {
+	if !s.isSwap {
+		return set &^ s.databases
+	}
+	if both := set & s.databases; both != 0 && both != s.databases {
+		return set ^ s.databases
+	}
+	return set
+}
+
+// needs is the result of the analysis for one partition. While the analysis runs, it describes the place that it has
+// reached. In the end, that is the start of the replay.
+type needs struct {
+	only     *Selection
+	selected databases            // where the keys with the prefixes of the selection are live
+	keys     map[string]*lifetime // the other keys that were ever live, by name
+	earliest int64                // no later op is executed at an earlier time than this, in unix ms
+	pages    []neededPage         // newest first
+	children map[int]*needs       // of the partitions that are split off without a base snapshot
+}
+
+// lifetime says where a name is live, and which part of the log encloses all places where it was.
+type lifetime struct {
+	live, ever  databases
+	first, last uint64 // indexes; first is only valid if live is empty
+}
+
+// neededPage is a part of the log that the replay has to read.
+type neededPage struct {
+	changelog.Span
+	timeline changelog.Timeline
+	selected databases // the union of needs.selected within the page
+	earliest int64     // needs.earliest at its start
+}
+
+// step is an op that can change which keys are live: a flush, a swap, or an op with keys.
+type step struct {
+	databases databases // of a flush or a swap
+	isSwap    bool
+	accesses  []redo.Access
+}
+
+// isSelected reports whether a key has a prefix of the selection, and is in one of some databases.
+func (n *needs) isSelected(in databases, db int, name []byte) bool {
+	return in&databaseSet(db) != 0 && n.only.hasPrefix(name)
+}
+
+func (n *needs) isLive(stored []byte) bool {
+	db, name := database.Split(stored)
+	return n.isSelected(n.selected, db, name) || n.isNamed(stored)
+}
+
+// isNamed reports whether a key is live in n.keys.
+func (n *needs) isNamed(stored []byte) bool {
+	db, name := database.Split(stored)
+	l := n.keys[string(name)]
+	return l != nil && l.live&databaseSet(db) != 0
+}
+
+// mayBeLive reports whether the replay must apply the writes to a key in the record with an index.
+func (n *needs) mayBeLive(stored []byte, page *neededPage, index uint64) bool {
+	db, name := database.Split(stored)
+	l := n.keys[string(name)]
+	inLifetime := l != nil && l.ever&databaseSet(db) != 0 && index <= l.last && (l.live != 0 || index >= l.first)
+	return inLifetime || n.isSelected(page.selected, db, name)
+}
+
+// add makes a name live in some databases before the record with an index.
+func (n *needs) add(name string, in databases, index uint64) {
+	if n.keys[name] == nil {
+		n.keys[name] = &lifetime{last: index}
+	}
+	l := n.keys[name]
+	l.last = max(l.last, index)
+	l.set(l.live|in, index)
+}
+
+func (l *lifetime) set(live databases, index uint64) {
+	if l.live != 0 {
+		l.first = index
+	}
+	l.live = live
+	l.ever |= live
+}
+
+// revert moves the analysis to the place before a step of the record with an index.
+func (n *needs) revert(s *step, index uint64) {
+	if s.accesses == nil {
+		n.selected = n.selected.before(s)
+		for _, l := range n.keys {
+			l.set(l.live.before(s), index)
+		}
+		return
+	}
+	if !slices.ContainsFunc(s.accesses, func(a redo.Access) bool { return a.Writes && n.isLive(a.Key) }) {
+		return
+	}
+	for _, a := range s.accesses {
+		if db, name := database.Split(a.Key); !a.Reads && n.isNamed(a.Key) {
+			l := n.keys[string(name)]
+			l.set(l.live&^databaseSet(db), index)
+		}
+	}
+	for _, a := range s.accesses {
+		if db, name := database.Split(a.Key); a.Reads && !n.isLive(a.Key) {
+			n.add(string(name), databaseSet(db), index)
+		}
+	}
+}
+
+// analyze returns what the replay of a partition needs, from an index to the cut.
+func (w *writer) analyze(ctx context.Context, partition int, after uint64) (*needs, error) {
+	n := &needs{only: &w.only, keys: map[string]*lifetime{}, earliest: math.MaxInt64, children: map[int]*needs{}}
+	last := w.cut[partition].Index
+	n.add(changelog.StandbyKey, databaseSet(0), last) // for checkStandby
+	switch key := w.only.Key; {
+	case key != nil:
+		n.add(key.Name, databaseSet(key.Database), last)
+	case len(w.only.Databases) > 0:
+		n.selected = databaseSet(w.only.Databases...)
+	default:
+		n.selected = allDatabases
+	}
+	var records []changelog.Record
+	for _, start := range slices.Backward(w.pages.between(partition, after, last)) {
+		page := neededPage{timeline: start.Timeline, selected: n.selected}
+		page.Span = changelog.Span{Partition: partition, After: start.Index, Last: last}
+		records = records[:0]
+		err := eachRecord(ctx, w.past.Source, page.Span, page.timeline, func(r *changelog.Record) error {
+			records = append(records, *r)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if err := w.analyzePage(ctx, n, page, records); err != nil {
+			return nil, err
+		}
+		last = start.Index
+	}
+	return n, nil
+}
+
+func (w *writer) analyzePage(ctx context.Context, n *needs, page neededPage, records []changelog.Record) error {
+	isNeeded := false
+	for i := range slices.Backward(records) {
+		r := &records[i]
+		if r.Split.At != 0 {
+			if err := w.analyzeChild(ctx, n, r); err != nil {
+				return err
+			}
+		}
+		page.selected |= n.selected
+		steps, writesLive, err := w.stepsOf(n, r)
+		if err != nil {
+			return err
+		}
+		for j := range slices.Backward(steps) {
+			n.revert(&steps[j], r.Index)
+			page.selected |= n.selected
+		}
+		w.clockWentBack = w.clockWentBack || r.TimeBefore != 0
+		isNeeded = isNeeded || writesLive || r.AllKeys || r.Split.At != 0 || r.TimeBefore != 0
+	}
+	if isNeeded {
+		page.earliest = n.earliest
+		n.pages = append(n.pages, page)
+	}
+	return nil
+}
+
+// analyzeChild adds the needs of the partition that a record has split off, unless that has a base snapshot.
+func (w *writer) analyzeChild(ctx context.Context, n *needs, r *changelog.Record) error {
+	_, hasBase := w.bases[r.Split.Into]
+	_, isInState := w.cut[r.Split.Into]
+	if hasBase || !isInState {
+		return nil
+	}
+	child, err := w.analyze(ctx, r.Split.Into, r.Index)
+	if err != nil {
+		return err
+	}
+	n.children[r.Split.Into] = child
+	n.selected |= child.selected
+	n.earliest = min(n.earliest, child.earliest)
+	for name, l := range child.keys {
+		if l.live != 0 {
+			n.add(name, l.live, r.Index)
+		}
+	}
+	return nil
+}
+
+// stepsOf returns the steps of a record, and reports whether it writes a key that is live after it. It leaves out most
+// ops with a single key: they can only end the life of a named key.
+func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLive bool, err error) {
+	const accessBytes = 128 // about what a step and a lifetime need for a key, besides its name
+	n.earliest = min(n.earliest, r.Time)
+	err = w.eachOp(r, func(op *redo.Op) error {
+		switch op.Name {
+		case "time":
+			n.earliest = min(n.earliest, op.At)
+		case "flush":
+			steps = append(steps, step{databases: databaseSet(op.A)})
+		case "swap":
+			steps = append(steps, step{databases: databaseSet(op.A, op.B), isSwap: true})
+		}
+		isStep := len(op.Accesses) > 1
+		for _, a := range op.Accesses {
+			writesLive = writesLive || (a.Writes && n.isLive(a.Key))
+			if a.Reads {
+				w.read.add(a.Key)
+			} else {
+				isStep = isStep || n.isNamed(a.Key)
+			}
+		}
+		if !isStep {
+			return nil
+		}
+		accesses := slices.Clone(op.Accesses)
+		for i := range accesses {
+			accesses[i].Key = bytes.Clone(accesses[i].Key)
+			w.stepBytes += int64(accessBytes + len(accesses[i].Key))
+		}
+		steps = append(steps, step{accesses: accesses})
+		return w.memory.check(w.stepBytes)
+	})
+	return steps, writesLive, err
+}
+
+// nameSet is a Bloom filter of the names of keys, with one hash function. It has 1 MiB. If it fills up, a replay
+// only keeps expired keys for longer.
+type nameSet [1 << 20]byte
+
+func (s *nameSet) locate(stored []byte) (cell *byte, bit byte) {
+	_, name := database.Split(stored)
+	hash := crc32.ChecksumIEEE(name)
+	return &s[hash/8%uint32(len(s))], 1 << (hash % 8)
+}
+
+func (s *nameSet) add(stored []byte) {
+	cell, bit := s.locate(stored)
+	*cell |= bit
+}
+
+func (s *nameSet) mayHave(stored []byte) bool {
+	cell, bit := s.locate(stored)
+	return *cell&bit != 0
+}
+
+// pageLog is a Source that remembers where its pages begin, so that they can be read again in reverse order. It is not
+// safe for concurrent use.
+type pageLog struct {
+	changelog.Source
+	starts map[int][]changelog.Cursor // by partition, in ascending order
+}
+
+func newPageLog(source changelog.Source) *pageLog {
+	return &pageLog{source, map[int][]changelog.Cursor{}}
+}
+
+func (l *pageLog) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
+	page, err := l.Source.Read(ctx, partition, after)
+	if err == nil && page.Last > after {
+		start := changelog.Cursor{Index: after, Timeline: page.Lineage.At(after)}
+		l.starts[partition] = append(l.starts[partition], start)
+	}
+	return page, err
+}
+
+// between returns the starts of the pages with the records above after, up to last.
+func (l *pageLog) between(partition int, after, last uint64) []changelog.Cursor {
+	starts := []changelog.Cursor{{Index: after}}
+	for _, start := range l.starts[partition] {
+		if after < start.Index && start.Index < last {
+			starts = append(starts, start)
+		}
+	}
+	return starts
+}

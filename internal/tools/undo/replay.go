@@ -1,0 +1,230 @@
+package undo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+const (
+	// applyBytes is the size of the ops after which a replay applies a part of a large record.
+	applyBytes = 256 << 10
+	// sweepEntries is how many keys a replay checks for expiry before each page. It exceeds the writes of a page.
+	sweepEntries = 32 << 10
+	// loadCopies estimates the memory for loading a large value, in multiples of its encoding.
+	loadCopies = 4
+)
+
+// replay rebuilds the live keys of one partition.
+type replay struct {
+	*writer
+	needs  *needs
+	table  *store.Table
+	now    int64  // the time of table, in unix ms
+	wanted []byte // the ops that have not been applied yet
+}
+
+// fromBase replays a partition and its children without a base snapshot, and passes their keys to w.out.
+func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) error {
+	n, err := w.analyze(ctx, base.Partition, base.Index)
+	if err != nil {
+		return err
+	}
+	r := w.newReplay(n)
+	defer r.table.Close()
+	if base.Index > 0 {
+		err := r.loadBase(ctx, base)
+		if errors.Is(err, ErrMemory) {
+			return ErrMemory
+		}
+		if err != nil {
+			return &baseError{base, err}
+		}
+	}
+	return r.run(ctx, base.Partition)
+}
+
+func (w *writer) newReplay(n *needs) *replay {
+	return &replay{writer: w, needs: n, table: store.New(store.Options{Memory: w.tables})}
+}
+
+func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) error {
+	f, err := r.past.Source.OpenBase(ctx, base)
+	if err != nil {
+		return err
+	}
+	wantsLarge := func(e *store.Entry, valueBytes int64) (bool, error) {
+		if !r.needs.isLive(e.Key) || r.isExpired(e.Key, e.ExpireAt) {
+			return false, r.load([]store.Entry{*e})
+		}
+		return true, r.memory.reserve(loadCopies * valueBytes)
+	}
+	_, err = snapshot.LoadFiltered(f, wantsLarge, func(m snapshot.Meta) (snapshot.Sink, error) {
+		if int(m.Group) != base.Partition+1 || m.Index != base.Index {
+			return nil, fmt.Errorf("%s has partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
+		}
+		r.now = m.Timestamp
+		r.table.SetTime(r.now)
+		return r.load, nil
+	})
+	return err
+}
+
+// load stores the live entries among some from the start of the replay. It overwrites the slice.
+func (r *replay) load(entries []store.Entry) error {
+	kept := entries[:0]
+	for _, e := range entries {
+		if !r.needs.isLive(e.Key) {
+			continue
+		}
+		if !r.isExpired(e.Key, e.ExpireAt) {
+			kept = append(kept, e)
+		} else if r.isInState(e.ExpireAt) {
+			kept = append(kept, store.Entry{Key: e.Key, ExpireAt: e.ExpireAt, Version: e.Version})
+		}
+	}
+	if err := r.table.LoadAll(kept); err != nil {
+		return err
+	}
+	return r.memory.check(r.tables.Resident())
+}
+
+// isExpired reports whether the value of a key is useless: it expires before anybody uses the result, and no op can
+// extend its life or copy it. If the key is still part of the state, it gets an empty string as its value.
+func (w *writer) isExpired(stored []byte, expireAt int64) bool {
+	unusedFrom := max(w.Time.UnixMilli(), w.only.ExpiredBy)
+	return command.Expired(expireAt, unusedFrom) && !w.clockWentBack && !w.read.mayHave(stored)
+}
+
+func (w *writer) isInState(expireAt int64) bool {
+	return !command.Expired(expireAt, w.Time.UnixMilli())
+}
+
+// run applies the needed records, and writes the partition's keys. It also writes those of the children without a
+// base snapshot.
+func (r *replay) run(ctx context.Context, partition int) error {
+	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
+	for _, page := range slices.Backward(r.needs.pages) {
+		r.freeMemory(page.earliest)
+		err := eachRecord(ctx, r.past.Source, page.Span, page.timeline, func(record *changelog.Record) error {
+			if err := r.applyRecord(&page, record); err != nil {
+				return fmt.Errorf("partition %d: %w", partition, err)
+			}
+			if record.Split.At == 0 {
+				return nil
+			}
+			err := r.split(ctx, record.Split, end)
+			end = record.Split.At
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := r.checkStandby(r.table); err != nil {
+		return err
+	}
+	return r.emit(ctx, partition, r.table, func(key []byte) bool { return ring.Slot(key) < end })
+}
+
+// freeMemory removes the keys that have expired by a time, before which no remaining op is executed.
+func (r *replay) freeMemory(earliest int64) {
+	if earliest > r.now {
+		r.now = earliest
+		r.table.SetTime(r.now)
+	}
+	r.table.Sweep(r.now, sweepEntries)
+	r.table.FreeGarbage()
+	for r.table.CompactStep() {
+	}
+}
+
+// applyRecord applies the ops of a record that write a key that may be live.
+func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
+	part := changelog.Record{Index: record.Index, Time: record.Time, TimeBefore: record.TimeBefore}
+	if record.TimeBefore != 0 {
+		r.now = record.Time // Apply sets the table's time back
+	}
+	opTime := record.Time
+	apply := func() error {
+		part.Ops = r.wanted
+		err := r.applier.Apply(r.table, &part)
+		part.Time = opTime
+		part.TimeBefore = 0
+		r.wanted = r.wanted[:0]
+		if len(part.Ops) >= applyBytes {
+			r.table.FreeGarbage()
+		}
+		return errors.Join(err, r.memory.check(r.tables.Resident()))
+	}
+	err := r.eachOp(record, func(op *redo.Op) error {
+		if op.Name == "time" {
+			opTime = op.At
+		}
+		writesLive := func(a redo.Access) bool { return a.Writes && r.needs.mayBeLive(a.Key, page, record.Index) }
+		if len(op.Accesses) > 0 && !slices.ContainsFunc(op.Accesses, writesLive) {
+			return nil
+		}
+		if err := r.add(op); err != nil || len(r.wanted) < applyBytes {
+			return err
+		}
+		return apply()
+	})
+	if err != nil || (len(r.wanted) == 0 && part.TimeBefore == 0) {
+		return err
+	}
+	return apply()
+}
+
+// add appends an op to r.wanted.
+func (r *replay) add(op *redo.Op) (err error) {
+	if setsValue := op.Name == "put" || op.Name == "store"; setsValue && r.isExpired(op.Key, op.At) {
+		r.wanted = command.AppendDelete(r.wanted, op.Key, command.DeleteOp{})
+		if r.isInState(op.At) {
+			r.wanted = command.AppendPut(r.wanted, op.Key, nil, command.PutOp{ExpireAt: op.At})
+		}
+		return nil
+	}
+	// The destination of a command such as COPY was not live, so it may have a wrong value that would make it fail.
+	for _, a := range op.Accesses {
+		isSource := func(other redo.Access) bool { return other.Reads && string(other.Key) == string(a.Key) }
+		if op.Name == "call" && !a.Reads && !slices.ContainsFunc(op.Accesses, isSource) {
+			r.wanted = command.AppendDelete(r.wanted, a.Key, command.DeleteOp{})
+		}
+	}
+	if err := r.memory.reserve(loadCopies * op.Size); err != nil {
+		return err
+	}
+	r.wanted, err = op.Append(r.wanted)
+	return err
+}
+
+// split replays a new partition, unless it has a base snapshot. It gets the parent's slots below end.
+func (r *replay) split(ctx context.Context, split changelog.Split, end uint16) (err error) {
+	n := r.needs.children[split.Into]
+	if n == nil {
+		return nil
+	}
+	child := r.newReplay(n)
+	defer child.table.Close()
+	moved := filtered{r.table.NewView(), func(e *store.Entry) bool {
+		slot := ring.Slot(e.Key)
+		return slot >= split.At && slot < end
+	}}
+	for some := moved.Next(nil); len(some) > 0 && err == nil; some = moved.Next(some) {
+		err = child.load(some)
+	}
+	moved.Close()
+	if err != nil {
+		return err
+	}
+	return child.run(ctx, split.Into)
+}

@@ -1,0 +1,283 @@
+package undo
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// journal executes commands, and is the Source with their records. It has one partition until a split.
+type journal struct {
+	Source
+	*commandtest.Executor
+	t        *testing.T
+	effects  command.Effects
+	logs     [2][]changelog.Record
+	base     changelog.BaseSnapshot
+	snapshot bytes.Buffer
+	splitAt  uint16
+	lag      int64 // how much later than its ops a record is committed, in ms
+}
+
+func newJournal(t *testing.T) *journal {
+	j := &journal{Executor: commandtest.New(t, types.Table(), 2), t: t, splitAt: ring.Slots}
+	j.Applier.SetEffects(&j.effects)
+	return j
+}
+
+func (j *journal) partitionOf(key string) int { return int(ring.Slot([]byte(key)) / j.splitAt) }
+
+// commit records the effects of execute in some partitions.
+func (j *journal) commit(execute func(), partitions ...int) {
+	j.effects = command.Effects{}
+	j.effects.Reset(j.Now + j.lag)
+	execute()
+	for _, p := range partitions {
+		r := changelog.Record{Index: j.Index, Time: j.Now + j.lag, Ops: j.effects.Ops, AllKeys: j.effects.AllKeys}
+		if !r.Empty() {
+			j.logs[p] = append(j.logs[p], r)
+		}
+	}
+}
+
+// do executes commands as one transaction in partition 0. The word HUGE stands for a string of 8 MiB.
+func (j *journal) do(lines ...string) {
+	j.commit(func() {
+		for _, line := range lines {
+			args := resp.Args(strings.Fields(line)...)
+			if at := slices.Index(strings.Fields(line), "HUGE"); at >= 0 {
+				args[at] = bytes.Repeat([]byte("x"), 8<<20)
+			}
+			if reply := j.Run(args); reply[0] == '-' {
+				j.t.Fatalf("%s returned %q", line, reply)
+			}
+		}
+	}, 0)
+}
+
+// applyToAll commits a flush or a swap.
+func (j *journal) applyToAll(op []byte) {
+	partitions := []int{0, 1}[:ring.Slots/j.splitAt]
+	j.Entry = append(command.Begin(nil), op...)
+	j.commit(func() { j.Apply(nil) }, partitions...)
+}
+
+func (j *journal) takeSnapshot() {
+	view := j.Data.NewView()
+	defer view.Close()
+	j.Index++
+	j.base = changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: j.Index}, Time: j.Now}
+	meta := snapshot.Meta{Group: 1, Index: j.Index, Timestamp: j.Now, Partitions: 1}
+	if _, err := snapshot.Encode(j.t.Context(), &j.snapshot, meta, view); err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+func (j *journal) split() {
+	j.Index++
+	j.splitAt = ring.Slots / 2
+	r := changelog.Record{Index: j.Index, Time: j.Now, Split: changelog.Split{Into: 1, At: j.splitAt}}
+	j.logs[0] = append(j.logs[0], r)
+}
+
+// Read returns up to three records, with large ops unread.
+func (j *journal) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
+	page := changelog.Page{After: after, Last: after}
+	for _, r := range j.logs[partition] {
+		if r.Index > after && len(page.Records) < 3 {
+			page.Records = append(page.Records, r)
+			page.Last = r.Index
+		}
+	}
+	encoded := page.Append(nil)
+	if len(encoded) <= changelog.LargeOpsBytes {
+		return page, nil
+	}
+	return changelog.DecodePageLazily(bytes.NewReader(encoded), 0, int64(len(encoded)))
+}
+
+type snapshotFile struct{ *bytes.Reader }
+
+func (f snapshotFile) Size() (int64, error) { return f.Reader.Size(), nil }
+func (snapshotFile) Close() error           { return nil }
+func (snapshotFile) Name() string           { return "base" }
+
+func (j *journal) OpenBase(context.Context, changelog.BaseSnapshot) (snapshot.File, error) {
+	return snapshotFile{bytes.NewReader(j.snapshot.Bytes())}, nil
+}
+
+// contents describes the selected keys of a table that have not expired.
+func (j *journal) contents(table *store.Table, only Selection) map[string]string {
+	all := map[string]string{}
+	view := table.NewView()
+	defer view.Close()
+	for some := view.Next(nil); len(some) > 0; some = view.Next(some) {
+		for _, e := range some {
+			if only.Has(e.Key) && !command.Expired(e.ExpireAt, max(j.Now+j.lag, only.ExpiredBy)) {
+				all[string(e.Key)] += fmt.Sprintf("%d %d %.99q %d", e.Kind, e.ExpireAt, e.Value, len(e.Value))
+			}
+		}
+	}
+	return all
+}
+
+// replay compares a replay of some keys with the executor's data. free is Past.FreeMemory.
+func (j *journal) replay(only Selection, free func() int64) error {
+	j.t.Helper()
+	past := &Past{Source: j, FreeMemory: free}
+	past.Roots = 1
+	past.Bases = []changelog.BaseSnapshot{j.base}
+	past.Ends = changelog.Position{{Index: j.Index}, {Partition: 1, Index: j.Index}}[:ring.Slots/j.splitAt]
+	plan, err := past.Plan(j.t.Context(), Latest())
+	if err != nil {
+		return err
+	}
+	table := store.New(store.Options{})
+	defer table.Close()
+	if err := plan.newWriter(loading{table.LoadAll}, only).fromBase(j.t.Context(), j.base); err != nil {
+		return err
+	}
+	if got, want := j.contents(table, only), j.contents(j.Data, only); !maps.Equal(got, want) {
+		return fmt.Errorf("the replay has the keys %q, want %q", got, want)
+	}
+	return nil
+}
+
+func TestReplay_OfSomeKeysEqualsTheWholeState(t *testing.T) {
+	names := []string{"a", "ab", "b", "c"} // b and c are in the lower half of the slots, and a is not
+	templates := []string{
+		"SET A N", "SET A N PX 40", "DEL A", "APPEND A N", "INCR A", "PEXPIRE A 40", "PERSIST A", "RENAME A B",
+		"RENAMENX A B", "COPY A B", "COPY A B REPLACE", "VEGA MOVE A B", "RPUSH A N", "LPOP A", "LMOVE A B LEFT LEFT",
+		"SADD A N", "SMOVE A B N", "SUNIONSTORE A B C", "SDIFFSTORE A A B", "ZADD A N N", "ZUNIONSTORE A 2 B C",
+		"BITOP XOR A B C", "MSETNX A N B N", "MSETEX 2 A N B N XX KEEPTTL", "HSET A N N", "SORT A BY nosort STORE B",
+	}
+	seed := suite.Seed(t)
+	for round := range uint64(150) {
+		random := rand.New(rand.NewPCG(seed, round))
+		j := newJournal(t)
+		j.lag = random.Int64N(2) * 30
+		randomKey := func(partition int) string {
+			for {
+				key := string(Key{random.IntN(2), names[random.IntN(len(names))]}.Stored())
+				if j.partitionOf(key) == partition {
+					return key
+				}
+			}
+		}
+		snapshotAt := random.IntN(60)
+		splitAt := snapshotAt + 1 + random.IntN(100)
+		for i := range 100 {
+			j.Now += random.Int64N(5)
+			switch n := random.IntN(100); {
+			case i == snapshotAt:
+				j.takeSnapshot()
+			case i == splitAt:
+				j.split()
+			case n < 2:
+				j.applyToAll(command.AppendFlush(nil, random.IntN(3)-1))
+			case n < 6:
+				j.applyToAll(command.AppendSwap(nil, random.IntN(2), random.IntN(3)))
+			default:
+				partition := random.IntN(int(ring.Slots / j.splitAt))
+				j.commit(func() {
+					for range 1 + random.IntN(3) {
+						words := strings.Fields(templates[random.IntN(len(templates))])
+						values := map[string]string{
+							"A": randomKey(partition), "B": randomKey(partition), "C": randomKey(partition),
+							"N": fmt.Sprint(random.IntN(4)),
+						}
+						for i, word := range words {
+							if value, ok := values[word]; ok {
+								words[i] = value
+							}
+						}
+						j.Run(resp.Args(words...))
+					}
+				}, partition)
+			}
+		}
+		for _, only := range []Selection{
+			{}, {ExpiredBy: j.Now + 35}, {Databases: []int{1}}, {Prefixes: []string{"a"}},
+			{Key: &Key{0, "a"}}, {Key: &Key{1, "b"}}, {Key: &Key{0, "c"}},
+		} {
+			if err := j.replay(only, nil); err != nil {
+				t.Fatalf("round %d, selection %+v: %v", round, only, err)
+			}
+		}
+	}
+}
+
+func TestReplay_LoadsOnlyWhatTheResultDependsOn(t *testing.T) {
+	key := Selection{Key: &Key{Name: "k"}}
+	inOne := string(Key{1, "k"}.Stored())
+	for _, c := range []struct {
+		name     string
+		only     Selection
+		log      []string // a semicolon joins the commands of a transaction
+		needsBig bool
+	}{
+		{"another key in the snapshot", key, []string{"SET big HUGE", "SET k 1", "snapshot", "INCR k"}, false},
+		{"others in the same record", key, []string{"SET k 1; SET big HUGE; RPUSH list a HUGE b; APPEND k 2"}, false},
+		{"the same name in another database", key, []string{"SET " + inOne + " HUGE", "SET k 1"}, false},
+		{"an overwritten value", key, []string{"SET k HUGE", "snapshot", "APPEND k 1", "SET k 1"}, false},
+		{"an overwritten source", key, []string{"SET a HUGE", "COPY a k", "SET b 1", "RENAME b k"}, false},
+		{"a reader of the key", key, []string{"SET k 1", "SET big HUGE", "BITOP OR both k big"}, false},
+		{"a source", key, []string{"RPUSH big HUGE 1", "snapshot", "RPOPLPUSH big a", "RENAME a k"}, true},
+		{"another database", Selection{Databases: []int{1}}, []string{"SET big HUGE", "SET " + inOne + " 1"}, false},
+		{"flushed keys", Selection{}, []string{"SET big HUGE", "snapshot", "flush", "SET k 1"}, false},
+		{"expired", Selection{}, []string{"SET a HUGE PX 9", "snapshot", "SET b HUGE PX 9", "wait", "SET k 1"}, false},
+		{"a key that was kept alive", Selection{}, []string{"SET a HUGE PX 9", "PERSIST a", "wait", "SET k 1"}, true},
+		{"keys that expire before they are used", Selection{ExpiredBy: 1 << 62}, []string{"SET a HUGE EX 99"}, false},
+	} {
+		j := newJournal(t)
+		for _, line := range c.log {
+			switch line {
+			case "snapshot":
+				j.takeSnapshot()
+			case "flush":
+				j.applyToAll(command.AppendFlush(nil, database.All))
+			case "wait":
+				j.Now += 10
+			default:
+				j.do(strings.Split(line, ";")...)
+			}
+		}
+		if err := j.replay(c.only, nil); err != nil {
+			t.Errorf("%s: %v", c.name, err)
+		}
+		if err := j.replay(c.only, func() int64 { return 0 }); errors.Is(err, ErrMemory) != c.needsBig {
+			t.Errorf("%s: without free memory, the error is %v, want ErrMemory: %v", c.name, err, c.needsBig)
+		}
+	}
+}
+
+func TestReplay_FreesKeysAsTheyExpire(t *testing.T) {
+	for _, ttl := range []string{"5", "5000"} {
+		j := newJournal(t)
+		for i := range 400 {
+			j.Now++
+			j.do(fmt.Sprint("APPEND ", i, " ", strings.Repeat("x", 10_000)), fmt.Sprint("PEXPIRE ", i, " ", ttl))
+		}
+		fits := ttl == "5"
+		if err := j.replay(Selection{}, func() int64 { return 0 }); (err == nil) != fits {
+			t.Errorf("with 4 MB of keys that live for %s ms and no free memory, the error is %v", ttl, err)
+		}
+	}
+}
