@@ -86,7 +86,7 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 	return page, err
 }
 
-// isRejectedSearch reports whether an error may be that of release 0.3.0 for a request with a search.
+// isRejectedSearch reports whether an error may come from release 0.3.0, which cannot search.
 func isRejectedSearch(err error) bool {
 	rejection, ok := errors.AsType[*Error](err)
 	return ok && rejection.Status == Status(wire.InvalidArgument)

@@ -29,7 +29,8 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 	if h.Next-offset > LargeOpsBytes {
 		return s.readLargeBlock(r, offset, size)
 	}
-	if s.block, err = h.readPage(r, offset, s.block); err != nil {
+	s.block, err = h.readPage(r, offset, s.block)
+	if err != nil {
 		return p, 0, err
 	}
 	hasText := s.isIn(s.block) // one search of the block is faster than one for each record

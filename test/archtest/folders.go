@@ -18,7 +18,7 @@ var mayImport = map[string]string{
 	"cli/...":       "",
 	"cli/servercmd": ". auth cli/commandline cluster/... node/... server/... tools/... types",
 	"cli/routercmd": "cli/commandline app",
-	"cli/clientcmd": "client cluster/status command command/syntax changelog tools/... types",
+	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog tools/... types",
 
 	".":          "app cluster/status node server/admin tools/backup",
 	"vegadbtest": ". node",

@@ -385,6 +385,7 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 		r.want("undo --key k --overwrite", "~SET k 3")
 		r.want("get k", "2\n")
 		r.run(r.T, "undo", "--key", "k", "--database", "9").want(r.T, exitCondition, "", "~no change")
+		r.run(r.T, "undo", "--tls-key", "k").want(r.T, exitUsage, "", "~or a --key")
 		r.run(r.T, "undo", "--key", "k", "--to", "").want(r.T, exitUsage, "", "~--to is empty")
 	})
 }

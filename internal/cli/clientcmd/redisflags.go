@@ -54,7 +54,10 @@ func (c *connection) bindAddressFlags(flags *pflag.FlagSet) {
 }
 
 // redisFlagNames lets the TLS flags have the names of redis-cli, too.
-func redisFlagNames(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+func redisFlagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
+	if name == "key" && flags.Name() == "undo" { // it has its own --key, which must not replace --tls-key
+		return pflag.NormalizedName(name)
+	}
 	names := map[string]string{"cacert": "tls-ca", "cert": "tls-cert", "key": "tls-key", "sni": "tls-server-name"}
 	return pflag.NormalizedName(cmp.Or(names[name], name))
 }

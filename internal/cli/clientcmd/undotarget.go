@@ -137,7 +137,8 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 		return undo.Target{}, refused("the change log has a gap after the last known change of the key", hint)
 	}
 	a.guardMemory(past)
-	if job.reverted, err = past.Reverted(ctx, key, writes); err != nil {
+	job.reverted, err = past.Reverted(ctx, key, writes)
+	if err != nil {
 		return undo.Target{}, explainMemory(err)
 	}
 	if job.reverted != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -30,6 +31,7 @@ type changeLogReader struct {
 	client    request.Client
 	flags     uint8
 	search    *changelog.Search // nil: pages have all records
+	buffer    []byte            // see fileBuffer
 	wire.HistoryBody
 }
 
@@ -60,6 +62,7 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 
 // reply returns an encoded wire.HistoryPiece.
 func (h *changeLogReader) reply() ([]byte, error) {
+	defer func() { buffers.Put(h.buffer) }()
 	piece, err := h.piece()
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		err = wire.NewError(wire.Compacted, gap.Error())
@@ -70,6 +73,13 @@ func (h *changeLogReader) reply() ([]byte, error) {
 	_, cluster := h.data.Node.Identity()
 	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // cannot fail: the node has formatted it
 	return piece.Append(nil), nil
+}
+
+// fileBuffer returns the memory for one piece of a file, which is valid until the reply is encoded. It comes from the
+// pool, because a client that reads a whole snapshot would otherwise leave twice as much garbage.
+func (h *changeLogReader) fileBuffer() []byte {
+	h.buffer = buffers.Get(filePieceBytes)
+	return h.buffer[:filePieceBytes]
 }
 
 // piece returns the reply from the requested offset on. A client reads a large page in several pieces.
@@ -108,7 +118,7 @@ func (h *changeLogReader) pieceOf(page *encodedPage) ([]byte, error) {
 	if page.segments != nil {
 		return h.commandsAt(page, h.Offset)
 	}
-	data, err := page.pieceAt(h.Offset)
+	data, err := page.pieceAt(h.Offset, h.fileBuffer)
 	if err != nil {
 		return nil, h.gap() // another replica may still have the file
 	}

@@ -13,7 +13,6 @@ import (
 // the searches for flushes and swaps, and for a key.
 
 const (
-	basePieceBytes = 1 << 20
 	// One request searches at most searchedPages pages, and stops when it has found foundBytes of ops.
 	searchedPages = 64
 	foundBytes    = 256 << 10
@@ -39,7 +38,7 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
 	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
-	data, size, err := h.data.Node.ChangeLog().ReadBaseSnapshot(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
+	data, size, err := h.data.Node.ChangeLog().ReadBaseSnapshot(base, int64(min(h.Offset, 1<<62)), h.fileBuffer())
 	if errors.Is(err, os.ErrNotExist) {
 		err = errNoBase
 	}

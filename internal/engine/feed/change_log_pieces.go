@@ -4,13 +4,13 @@ import (
 	"io"
 	"sync"
 	"time"
-
-	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 const (
 	// changeLogPieceBytes limits a reply to HISTORY. Only a page with one large record has more.
 	changeLogPieceBytes = 4 << 20
+	// filePieceBytes is the size of a piece that is read from a file: a base snapshot, or a large record.
+	filePieceBytes = 1 << 20
 	// keptPagesBytes limits the memory of largePages. A single page may exceed it.
 	keptPagesBytes = 256 << 20
 	keptPageTime   = 10 * time.Second // a page stays so long after its last use
@@ -34,14 +34,15 @@ func (p *encodedPage) size() uint64 {
 	return uint64(len(p.start)) + uint64(p.rest.Size())
 }
 
-func (p *encodedPage) pieceAt(offset uint64) ([]byte, error) {
+// pieceAt returns the bytes from an offset on. If it has to read them from a file, it calls buffer for the memory.
+func (p *encodedPage) pieceAt(offset uint64, buffer func() []byte) ([]byte, error) {
 	from := int64(min(offset, p.size()))
 	start := p.start[min(from, int64(len(p.start))):]
 	left := int64(p.size()) - from
 	if p.rest == nil || left == 0 {
 		return start[:min(len(start), changeLogPieceBytes)], nil
 	}
-	piece := make([]byte, min(left, changelog.LargeOpsBytes))
+	piece := buffer()[:min(left, filePieceBytes)]
 	copied := copy(piece, start)
 	_, err := p.rest.ReadAt(piece[copied:], max(from-int64(len(p.start)), 0))
 	return piece, err

@@ -91,7 +91,7 @@ func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, 
 	if isLastPiece {
 		h.large.drop(key)
 	}
-	return converted.pieceAt(offset - s.start)
+	return converted.pieceAt(offset-s.start, h.fileBuffer)
 }
 
 // keepSegment keeps commands for the following pieces, if there is memory.

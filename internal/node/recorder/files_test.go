@@ -3,6 +3,7 @@ package recorder
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"runtime"
 	"testing"
 
@@ -61,10 +62,11 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 
 	g.expect(Range{0, 2})
 	page, _, err := g.track.Read(0, nil)
+	var got []byte
 	if err == nil {
-		err = page.Records[0].Load()
+		got, err = io.ReadAll(page.Records[0].Unread)
 	}
-	if err != nil || !bytes.Equal(page.Records[0].Ops, want) {
+	if err != nil || !bytes.Equal(got, want) {
 		t.Fatalf("the record differs from the ops of its entry (%v)", err)
 	}
 }

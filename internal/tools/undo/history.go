@@ -35,7 +35,7 @@ type History struct {
 
 // Change is a command of the change feed.
 type Change struct {
-	Time         int64    `json:"time_ms"` // that of Event, if there is one
+	Time         int64    `json:"time_ms"` // the time of Event, if there is one
 	Database     int      `json:"db"`      // for MOVE and COPY, that of the source
 	Args         [][]byte `json:"args"`
 	OmittedBytes int      `json:"omitted_bytes"` // beyond MaxArgBytes

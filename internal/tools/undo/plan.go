@@ -17,7 +17,7 @@ type Target struct {
 	event uint64          // Event.ID; 0: the state at time
 	batch changelog.Batch // of the event
 	key   *Key            // nil: all keys
-	// change is the index of the first excluded record in the partitions of key; 0: the target is not a change.
+	// change is the index of the first excluded record in the partitions of key, or 0 for a time or an event.
 	change uint64
 	// keptOps is the number of ops of that record which the state includes nevertheless.
 	keptOps int

@@ -143,16 +143,17 @@ func (l *Log) Inventory() (changelog.Inventory, error) {
 	return all, nil
 }
 
-// ReadBaseSnapshot returns up to most bytes of a base snapshot from an offset, and its size. The error is
+// ReadBaseSnapshot reads a base snapshot from an offset into buffer, and returns the bytes and its size. The error is
 // os.ErrNotExist if this node does not have the file.
-func (l *Log) ReadBaseSnapshot(b changelog.BaseSnapshot, offset int64, most int) (data []byte, size int64, err error) {
+func (l *Log) ReadBaseSnapshot(
+	b changelog.BaseSnapshot, offset int64, buffer []byte,
+) (data []byte, size int64, err error) {
 	r := l.Recorder()
 	if r == nil || b.Holder != l.Holder() {
 		return nil, 0, os.ErrNotExist
 	}
-	data = make([]byte, most)
-	read, size, err := r.ReadBaseSnapshot(b.Partition, b.Index, data, offset)
-	return data[:read], size, err
+	read, size, err := r.ReadBaseSnapshot(b.Partition, b.Index, buffer, offset)
+	return buffer[:read], size, err
 }
 
 // TooOld reports whether clients must no longer get a change with this log time: see the setting history. Watches

@@ -102,11 +102,11 @@ func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 	if all, err := a.Inventory(); err != nil || len(all.Bases) != 1 || all.VersionOffset != 7 {
 		t.Errorf("Inventory() = %+v, %v; want 1 base snapshot and the version offset 7", all, err)
 	}
-	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, 10); err != nil || size != base.Bytes {
+	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, make([]byte, 10)); err != nil || size != base.Bytes {
 		t.Errorf("%d bytes, %v", size, err)
 	}
 	base.Holder++
-	if _, _, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, 10); !errors.Is(err, os.ErrNotExist) {
+	if _, _, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, make([]byte, 10)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file of another node: %v", err)
 	}
 }
