@@ -18,7 +18,7 @@ var mayImport = map[string]string{
 	"cli/...":       "",
 	"cli/servercmd": ". auth cli/commandline cluster/... node/... server/... tools/... types",
 	"cli/routercmd": "cli/commandline app",
-	"cli/clientcmd": "client cluster/status command command/syntax changelog tools/... types",
+	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog tools/... types",
 
 	".":          "app cluster/status node server/admin tools/backup",
 	"vegadbtest": ". node",
@@ -128,8 +128,8 @@ var mayImport = map[string]string{
 	// Tools work as clients, or on the files of a backup.
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
-	"tools/undo/putback": "tools/... client search/definitions",
 	"tools/metadata":     "client search/definitions",
+	"tools/undo/putback": "tools/... client search/definitions storage/store",
 	"tools/redisconf":    "auth command types",
 	"tools/standby":      "tools/... auth client command changelog/... storage/snapshot storage/store types",
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -29,6 +30,8 @@ type changeLogReader struct {
 	partition *partition.Partition
 	client    request.Client
 	flags     uint8
+	search    *changelog.Search // nil: pages have all records
+	buffer    []byte            // see fileBuffer
 	wire.HistoryBody
 }
 
@@ -40,6 +43,11 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 		return nil, err
 	}
 	h := &changeLogReader{Feeds: s, partition: p, client: client, flags: q.Flags, HistoryBody: q.ChangeLog}
+	// Other users need whole pages, because content checks the age of their first record.
+	isSearch := h.Search != "" || h.flags&wire.HistoryEvents != 0
+	if isSearch && h.flags&wire.HistoryUndo != 0 {
+		h.search = &changelog.Search{Text: []byte(h.Search)}
+	}
 	if !client.Take(feedRequestBytes) {
 		return nil, errFeedMemory
 	}
@@ -54,6 +62,7 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 
 // reply returns an encoded wire.HistoryPiece.
 func (h *changeLogReader) reply() ([]byte, error) {
+	defer func() { buffers.Put(h.buffer) }()
 	piece, err := h.piece()
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		err = wire.NewError(wire.Compacted, gap.Error())
@@ -64,6 +73,13 @@ func (h *changeLogReader) reply() ([]byte, error) {
 	_, cluster := h.data.Node.Identity()
 	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // cannot fail: the node has formatted it
 	return piece.Append(nil), nil
+}
+
+// fileBuffer returns the memory for one piece of a file, which is valid until the reply is encoded. It comes from the
+// pool, because a client that reads a whole snapshot would otherwise leave twice as much garbage.
+func (h *changeLogReader) fileBuffer() []byte {
+	h.buffer = buffers.Get(filePieceBytes)
+	return h.buffer[:filePieceBytes]
 }
 
 // piece returns the reply from the requested offset on. A client reads a large page in several pieces.
@@ -102,7 +118,7 @@ func (h *changeLogReader) pieceOf(page *encodedPage) ([]byte, error) {
 	if page.segments != nil {
 		return h.commandsAt(page, h.Offset)
 	}
-	data, err := page.pieceAt(h.Offset)
+	data, err := page.pieceAt(h.Offset, h.fileBuffer)
 	if err != nil {
 		return nil, h.gap() // another replica may still have the file
 	}
@@ -110,7 +126,8 @@ func (h *changeLogReader) pieceOf(page *encodedPage) ([]byte, error) {
 }
 
 func (h *changeLogReader) pageKey() pageKey {
-	return pageKey{partition: h.Partition, after: h.After, form: h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)}
+	form := h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)
+	return pageKey{partition: h.Partition, after: h.After, form: form, search: h.Search}
 }
 
 func (h *changeLogReader) gap() error {
@@ -136,8 +153,8 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.data.Node.ChangeLog().TooOld(page.Records[first].Time) {
 		err = h.gap()
 	}
-	if err == nil && h.flags&wire.HistoryEvents != 0 {
-		h.onlyEvents(&page)
+	if err == nil && (h.search != nil || h.flags&wire.HistoryEvents != 0) {
+		h.continueSearch(&page)
 	}
 	if err == nil && h.flags&wire.HistoryCommands != 0 {
 		err = redo.AsCommands(h.data.Commands, &page) // this skips unread ops
@@ -192,7 +209,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryHere != 0 {
-		page, _, err := h.partition.ReadChangeLog(h.After)
+		page, _, err := h.partition.ReadChangeLog(h.After, h.search)
 		if err == nil && page.Last == h.After {
 			err = h.gap()
 		}
@@ -205,7 +222,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryConfirm == 0 {
-		if page, _, err := h.partition.ReadChangeLog(h.After); err != nil || page.Last > h.After {
+		if page, _, err := h.partition.ReadChangeLog(h.After, h.search); err != nil || page.Last > h.After {
 			return page, err
 		}
 	}
@@ -217,7 +234,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	if _, end, _ = h.partition.ChangeLog(); end.Index < h.After {
 		return changelog.Page{}, errAhead
 	}
-	page, atEnd, err := h.partition.ReadChangeLog(h.After)
+	page, atEnd, err := h.partition.ReadChangeLog(h.After, h.search)
 	if atEnd {
 		page.Complete = complete
 	}
