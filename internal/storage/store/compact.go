@@ -144,9 +144,7 @@ func (s *shard) evacuateChunk(c uint32, budget int) (moved int) {
 			break
 		}
 		if p := &m.spans[i]; p.pages != 0 && p.class < firstRun && s.sparse(p) {
-			// A span has ≥ 4 pages and starts in this group of 4, so it covers the group's last page.
-			first := m.owner[i*4+3]
-			moved += s.evacuate(spanRef(c<<8 | uint32(first)))
+			moved += s.evacuate(m.spanAt(c, i))
 		}
 	}
 	return moved

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"iter"
 
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
@@ -56,8 +57,11 @@ func (f *flattener) read() Entry {
 
 var errPart = errors.New("store: a part of a large collection is damaged")
 
-// appendPart appends the elements of a part to the trees.
+// appendPart appends the elements of a part to the trees. It leaves no free space in the leaves, because the
+// original may have none either, for example after Fill.
 func (c *Collection) appendPart(b []byte) error {
+	c.members.tight = true
+	defer c.main.trimLastLeaf(&c.p)
 	d := varint.Reader{Unread: b}
 	o := c.main.order
 	for len(d.Unread) > 0 {
@@ -78,6 +82,27 @@ func (c *Collection) appendPart(b []byte) error {
 		c.addToIndex(e)
 	}
 	return nil
+}
+
+// Elements are the elements of a collection that is not in a table, in order. The second value reports whether the
+// element belongs to the Side of a stream. An element is valid until the next one. The sequence can be iterated
+// several times.
+type Elements = iter.Seq2[Element, bool]
+
+// EachInPart passes the elements in one or more concatenated parts to yield, as Elements does. more is false if yield
+// has returned false, or if the parts are corrupt.
+func EachInPart(kind uint8, parts []byte, yield func(e Element, side bool) bool) (more bool, err error) {
+	for d := (varint.Reader{Unread: parts}); len(d.Unread) > 0; {
+		e := d.Bytes()
+		if d.Failed || !validElement(kind, e) {
+			return false, errPart
+		}
+		side := kind == KindStream && byKey.keyOf(e)[0] == sideKey
+		if !yield(read(kind, e), side) {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // validElement reports whether e can be an element.

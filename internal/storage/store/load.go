@@ -94,6 +94,8 @@ func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 
 // Load is Table.Load for a key with the hash h.
 func (s *Stripe) Load(h uint64, e *Entry) error {
+	s.shard.loading = true
+	defer func() { s.shard.loading = false }()
 	m := Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}
 	if e.Part == Whole {
 		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {

@@ -7,10 +7,16 @@ import (
 
 // Leaves have many size classes, and views leave copies behind. So deletions make spans of the
 // node heap sparse. A node does not know its parent, so it cannot be moved alone as entries are.
-// Instead, compaction marks sparse spans as leaving: nothing is allocated there any more. Then it walks
+// Instead, compaction marks sparse spans as leaving, so that the allocator avoids them. Then it walks
 // all trees, and moves the nodes that lie in such spans.
+//
+// The nodes of a span can belong to any trees, so a leaving span may not be empty before the end of
+// the walk. If the moved nodes went into new spans, the heap could almost double in the meantime. So
+// when the other spans of a class are full, the allocator takes a leaving span back instead of
+// creating one. Counting free blocks while marking would not be enough, because writers can fill
+// them, or free their spans, before the walk gets there.
 
-// leaving is the value of span.refs in a span of small blocks from which nothing is allocated.
+// leaving is the value of span.refs in a span of small blocks that compaction is emptying.
 const leaving = 1 << 31
 
 // visitNodeChunk returns the free pages of the next chunk to the system, and marks its sparse spans in that phase.
@@ -57,8 +63,19 @@ func (h *heap) leaveSparse(c uint32) {
 		h.unlink(p)
 		h.free[p.class] -= uint32(spanShapes[p.class].blocks - p.live)
 		p.refs = leaving
+		h.link(m.spanAt(c, i), p)
 		h.leaves++
 	}
+}
+
+// cancelLeaving makes the free blocks of a leaving span available again.
+func (h *heap) cancelLeaving(r spanRef) {
+	p := h.span(r)
+	h.unlink(p)
+	h.free[p.class] += uint32(spanShapes[p.class].blocks - p.live)
+	p.refs = 0
+	h.link(r, p)
+	h.leaves--
 }
 
 // isLeaving reports whether a node should be moved.

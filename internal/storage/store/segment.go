@@ -56,11 +56,18 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 // full, their splits would come in a wave whenever the number of keys has doubled, and requests
 // would queue up behind them. So each segment has its own limit, which follows from its place:
 // for example 530 entries for one, and 700 for another.
+//
+// A loaded table has another hash seed than the original, so by chance more of its segments could
+// exceed their limits. Slightly higher limits keep it from becoming larger than the original.
 func (s *shard) due(g segment, at segmentPosition) bool {
 	const goldenRatio = 0x9E3779B97F4A7C15 // Fibonacci hashing (Knuth, TAOCP 6.4) spreads the places evenly
 	number := at.start >> (cellBits - at.shift)
 	share := number * goldenRatio >> 48
-	return s.early > 0 && int(g.header().count) >= s.early+int(share*uint64(s.early/3)>>16)
+	limit := s.early + int(share*uint64(s.early/3)>>16)
+	if s.loading {
+		limit += s.early / 16
+	}
+	return s.early > 0 && int(g.header().count) >= limit
 }
 
 // placeEntry finds a slot for an entry: in the bucket of its range, in the next bucket, or in the stash. It
@@ -276,14 +283,19 @@ func (s *shard) join(g, other segment, up segmentPosition) bool {
 	}
 	depth := up.shift + 1 - s.bits
 	joined.header().fieldsDue = g.header().fieldsDue
-	s.freeSegment(g)
+	// The result moves into the page of g, so that every join can reuse one scratch page. Otherwise a series
+	// of joins could touch a new page each, long before the old pages are returned to the system.
+	ref := g.header().ref
+	*(*[pageSize]byte)(g.p) = *(*[pageSize]byte)(joined.p)
+	g.header().ref = ref
+	s.freeSegment(joined)
 	s.atDepth[depth]--
 	if other.p != nil {
-		joined.header().fieldsDue = earlier(joined.header().fieldsDue, other.header().fieldsDue)
+		g.header().fieldsDue = earlier(g.header().fieldsDue, other.header().fieldsDue)
 		s.freeSegment(other)
 		s.atDepth[depth]--
 	}
-	s.enter(joined, up)
+	s.enter(g, up)
 	for s.depth > 0 && s.atDepth[s.depth] == 0 {
 		s.halve()
 	}

@@ -34,6 +34,7 @@ type shard struct {
 	overlays map[string]*overlay   // by key: the values of PutShared. Their blocks have empty values
 
 	nodesStay bool // Clear has replaced the shard, but not the node heap
+	loading   bool // Stripe.Load is running
 
 	atDepth    [cellBits + 1]uint32 // segments by depth
 	count      int

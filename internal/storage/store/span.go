@@ -7,8 +7,8 @@ import (
 // span is a run of pages. It is divided into blocks of one class, or is one block of a class ≥ firstRun.
 //
 // Invariants (class < firstRun): blocks ≥ fresh were never allocated; the free list has exactly fresh -
-// live blocks, all below fresh; the span is on its class's partial list exactly when live < the shape's
-// blocks.
+// live blocks, all below fresh; the span is on its class's partial or leaving list exactly when live <
+// the shape's blocks.
 type span struct {
 	class uint8
 	pages uint8  // 0: no span starts here
@@ -32,6 +32,10 @@ func (h *heap) startOf(r spanRef) uint32 { return h.pageRef(uint32(r>>8), int(ui
 func (h *heap) span(r spanRef) *span {
 	return &h.chunks[r>>8].meta.spans[uint8(r)/4]
 }
+
+// spanAt returns the ref of spans[i] in chunk c. A span has at least 4 pages and starts in group i of 4 pages, so it
+// covers the last page of that group.
+func (m *chunkMeta) spanAt(c uint32, i int) spanRef { return spanRef(c<<8 | uint32(m.owner[i*4+3])) }
 
 // spanOf finds the span that a block within a chunk belongs to.
 func (h *heap) spanOf(ref uint32) (spanRef, *span) {
@@ -73,6 +77,9 @@ func (h *heap) allocBig(size, capacity uint64) (ref uint32, grown int64) {
 
 func (h *heap) allocSmall(class uint8) uint32 {
 	shape := &spanShapes[class]
+	if h.partial[class] == 0 && h.leaving[class] != 0 {
+		h.cancelLeaving(h.leaving[class])
+	}
 	r := h.partial[class]
 	if r == 0 {
 		r = h.newSpan(class)
@@ -170,6 +177,7 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 		s.live--
 		if s.live == 0 {
 			h.leaves--
+			h.unlink(s)
 			h.dropSpan(r, s)
 		}
 		return int64(shape.size)
@@ -210,21 +218,29 @@ func (h *heap) readersOf(ref uint32) *uint32 {
 	return &s.refs
 }
 
+// listOf returns the head of the list for a span with a free block.
+func (h *heap) listOf(s *span) *spanRef {
+	if s.refs == leaving {
+		return &h.leaving[s.class]
+	}
+	return &h.partial[s.class]
+}
+
 func (h *heap) link(r spanRef, s *span) {
-	head := h.partial[s.class]
+	head := *h.listOf(s)
 	s.prev = 0
 	s.next = head
 	if head != 0 {
 		h.span(head).prev = r
 	}
-	h.partial[s.class] = r
+	*h.listOf(s) = r
 }
 
 func (h *heap) unlink(s *span) {
 	if s.prev != 0 {
 		h.span(s.prev).next = s.next
 	} else {
-		h.partial[s.class] = s.next
+		*h.listOf(s) = s.next
 	}
 	if s.next != 0 {
 		h.span(s.next).prev = s.prev

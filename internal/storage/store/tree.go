@@ -21,6 +21,7 @@ type tree struct {
 	nodes *nodeHeap
 	log   *nodeLog // of an Undo; nil: none
 	order order
+	tight bool   // leaves get no free space to grow into
 	root  uint32 // 0: the tree is empty
 	count uint32
 	bytes int64 // of its nodes; see tree_bytes.go
@@ -33,7 +34,12 @@ var (
 )
 
 // grownLeafSize returns the size of a new block for a leaf that needs size bytes and will probably grow.
-func grownLeafSize(size int) int { return min(size+size/16, max(leafMost, size)) }
+func (t *tree) grownLeafSize(size int) int {
+	if t.tight {
+		return size
+	}
+	return min(size+size/16, max(leafMost, size))
+}
 
 // path leads from the root to an element, or to the place where one belongs.
 type path struct {

@@ -94,7 +94,7 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	case size <= n.blockBytes():
 		n.insertInto(n, t.order, p.pos, e, tag)
 	default:
-		capacity := grownLeafSize(size)
+		capacity := t.grownLeafSize(size)
 		if t.order == byPlace { // elements come mostly at the ends: the leaf will be filled
 			capacity = min(2*size, leafMost)
 		}
@@ -149,7 +149,7 @@ func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32
 	a, b := n.bounds(t.order, from, to)
 	size := t.order.leafSize(to-from+more, b-a+moreBytes)
 	if grows {
-		size = grownLeafSize(size)
+		size = t.grownLeafSize(size)
 	}
 	ref, o := t.newNode(size)
 	n.copyTo(o, t.order, from, to)

@@ -22,12 +22,30 @@ func (t *tree) fit(p *path) {
 	if size < leafMost/4 && t.merge(p) {
 		return
 	}
-	if size >= n.blockBytes()*3/4 || nodeClassOf(grownLeafSize(size)) == n.class() {
+	if size >= n.blockBytes()*3/4 || nodeClassOf(t.grownLeafSize(size)) == n.class() {
 		return
 	}
-	ref, _ := t.copyLeaf(n, grownLeafSize(size))
+	t.resizeLeaf(p, t.grownLeafSize(size))
+}
+
+// resizeLeaf moves the path's leaf, which the tree owns, to a block of this size in bytes.
+func (t *tree) resizeLeaf(p *path, size int) {
+	ref, _ := t.copyLeaf(t.nodes.node(p.leaf), size)
 	t.free(p.leaf)
 	t.point(p, p.depth, ref)
+}
+
+// trimLastLeaf removes the free space that appends have left in the last leaf. p is scratch space.
+func (t *tree) trimLastLeaf(p *path) {
+	if t.count == 0 {
+		return
+	}
+	t.seek(int(t.count)-1, p)
+	t.own(p)
+	n := t.nodes.node(p.leaf)
+	if size := n.size(t.order); nodeClassOf(size) != n.class() {
+		t.resizeLeaf(p, size)
+	}
 }
 
 // merge joins the path's leaf with a neighbour that has the same parent. It returns false if they
@@ -48,7 +66,7 @@ func (t *tree) merge(p *path) bool {
 		if size > leafMost*3/4 {
 			continue
 		}
-		ref, o := t.copyLeaf(a, grownLeafSize(size))
+		ref, o := t.copyLeaf(a, t.grownLeafSize(size))
 		o.join(b, t.order)
 		t.drop(parent.child(i))
 		t.drop(parent.child(i + 1))

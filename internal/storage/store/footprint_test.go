@@ -1,0 +1,198 @@
+package store
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// dataset describes the content of a table.
+type dataset struct {
+	kind           uint8
+	keys, elements int  // elements per key
+	bytes          int  // per element
+	varied         bool // sizes range from 1/2 to 3/2 of bytes
+	bulk           bool // collections are created by Fill, which leaves no free space in their nodes
+	expiring       bool // the fields of hashes expire
+}
+
+// randomDataset returns a dataset of about totalBytes. All sizes have a log-uniform distribution.
+func randomDataset(rng *rand.Rand, kind uint8, totalBytes int) dataset {
+	between := func(low, high int) int {
+		return int(float64(low) * math.Pow(float64(high)/float64(low), rng.Float64()))
+	}
+	d := dataset{
+		kind: kind, elements: 1, bytes: between(8, 5000),
+		varied: rng.IntN(2) == 0, bulk: rng.IntN(2) == 0, expiring: rng.IntN(2) == 0,
+	}
+	count := totalBytes / (d.bytes + 16)
+	if !IsBlob(kind) {
+		d.elements = between(1, count)
+	}
+	d.keys = count / d.elements
+	return d
+}
+
+var allKinds = []uint8{KindString, KindHash, KindSet, KindSorted, KindList, KindStream, KindDocument}
+
+func (d dataset) element(i int) Element {
+	size := d.bytes
+	if d.varied {
+		size = max(d.bytes/2+i*7919%d.bytes, 4)
+	}
+	text := make([]byte, size)
+	binary.BigEndian.PutUint32(text, uint32(i))
+	e := Element{Key: text[:4], Value: text, Score: float64(i)}
+	switch {
+	case d.kind == KindSet, d.kind == KindSorted:
+		return Element{Key: text, Score: e.Score}
+	case d.kind == KindList:
+		e.Key = nil
+	case d.kind == KindHash && d.expiring:
+		e.ExpireAt = int64(1 + i)
+	}
+	return e
+}
+
+// each opens every collection of the dataset.
+func (d dataset) each(table *Table, fn func(c *Collection)) {
+	var c Collection
+	for i := range d.keys {
+		withKey(table, fmt.Sprint(i), func(s *Stripe, h uint64, key []byte) {
+			c.Open(s, h, key, d.kind, true)
+			fn(&c)
+			c.Close(Meta{})
+		})
+	}
+}
+
+func (d dataset) fill(table *Table) {
+	switch {
+	case IsBlob(d.kind):
+		for i := range d.keys {
+			withKey(table, fmt.Sprint(i), func(s *Stripe, h uint64, key []byte) {
+				s.Put(h, key, d.element(i).Value, Meta{Kind: d.kind})
+			})
+		}
+	case d.bulk && d.kind != KindStream:
+		d.each(table, func(c *Collection) { c.Fill(d.elements, d.element) })
+	default:
+		for i := range d.elements { // the collections grow side by side, so they share their spans
+			d.each(table, func(c *Collection) { c.Add(d.element(i)) })
+		}
+	}
+}
+
+// seededHash returns a random hash function that depends only on rng.
+func seededHash(rng *rand.Rand) func([]byte) uint64 {
+	seed := rng.Uint64()
+	return func(key []byte) uint64 { return fold(elementHash(key)^seed, 0x9e3779b97f4a7c15) }
+}
+
+func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	var datasets []dataset
+	for range suite.Size(12, 400) {
+		for _, kind := range allKinds {
+			datasets = append(datasets, randomDataset(rng, kind, 256<<10))
+		}
+	}
+	for keys := 500; keys < suite.Size(20_000, 600_000); keys += keys / 16 { // all phases of a directory's growth
+		datasets = append(datasets, dataset{keys: keys, bytes: 4})
+	}
+	for _, d := range datasets {
+		original := New(Options{Stripes: 1, Hash: seededHash(rng)})
+		d.fill(original)
+		loaded := New(Options{Stripes: 1, Hash: seededHash(rng), SizeHint: d.keys})
+		view := original.NewView()
+		for some := view.Next(make([]Entry, 64)); len(some) > 0; some = view.Next(some[:cap(some)]) {
+			if err := loaded.LoadAll(some); err != nil {
+				t.Fatal(err)
+			}
+		}
+		view.Close()
+		mustCheck(t, loaded)
+		// Each table has its own hash seed, so it may need one more segment.
+		if was, now := original.Stats().Data, loaded.Stats().Data; now > was+max(was/50, pageSize) {
+			t.Errorf("%+v: the loaded table has %d bytes, %.3f times the original", d, now, float64(now)/float64(was))
+		}
+		original.Close()
+		loaded.Close()
+	}
+}
+
+// compactionSlack is the most by which compaction may raise resident memory: the page in which it merges two
+// segments, in each of 4 stripes.
+const compactionSlack = 4 * pageSize
+
+func TestCompaction_HardlyRaisesResidentMemory(t *testing.T) {
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	for round := range suite.Size(28, 700) {
+		d := randomDataset(rng, allKinds[round%len(allKinds)], 2<<20)
+		memory := NewMemory(0)
+		table := New(Options{Memory: memory, Hash: seededHash(rng)})
+		d.fill(table)
+
+		// Two passes run at the same time, as those of Sweep and CompactStep do.
+		var passes [2]compaction
+		var raised int64 // above the lowest level since the last change of the data
+		step := func() (more bool) {
+			before := memory.Resident()
+			more = passes[rng.IntN(len(passes))].step(table)
+			raised = max(raised+memory.Resident()-before, 0)
+			if raised > compactionSlack {
+				t.Fatalf("%+v: compaction has raised resident memory by %d bytes", d, raised)
+			}
+			return more
+		}
+		var views []*TableView
+		for range 6 {
+			if rng.IntN(2) == 0 { // shared nodes cannot move, and segments are merged later
+				views = append(views, table.NewView())
+			}
+			d.deleteSome(table, rng)
+			if rng.IntN(2) == 0 {
+				table.FreeGarbage()
+			}
+			for n := rng.IntN(len(views) + 1); n > 0; n-- {
+				views[0].Close()
+				views = slices.Delete(views, 0, 1)
+			}
+			raised = 0
+			for n := rng.IntN(200); n > 0; n-- {
+				step()
+			}
+		}
+		for _, view := range views {
+			view.Close()
+		}
+		for step() {
+		}
+		mustCheck(t, table)
+		table.Close()
+	}
+}
+
+// deleteSome deletes a random share of the keys, or of the elements of each key.
+func (d dataset) deleteSome(table *Table, rng *rand.Rand) {
+	share := rng.Float64()
+	if d.elements > 1 && rng.IntN(2) == 0 {
+		d.each(table, func(c *Collection) {
+			for n := int(share * float64(c.Len())); n > 0; n-- {
+				at := rng.IntN(c.Len())
+				c.Cut(at, at+1)
+			}
+		})
+		return
+	}
+	for i := range d.keys {
+		if rng.Float64() < share {
+			withKey(table, fmt.Sprint(i), func(s *Stripe, h uint64, key []byte) { s.Delete(h, key) })
+		}
+	}
+}
