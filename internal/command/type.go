@@ -39,6 +39,9 @@ type Type struct {
 	Format rdb.Type
 	// Dump converts a value to this format. The result may refer to the entry.
 	Dump func(e *store.Entry) rdb.Value
+	// DumpParts is Dump for a collection that is not in memory. The result reads the elements again while it
+	// is encoded; call release afterwards. It is nil for types whose values cannot exceed max-value-bytes.
+	DumpParts func(elements store.Elements) (v rdb.Value, release func())
 	// RestoreBlob converts a value of this format to a blob. The value comes from a client, so
 	// RestoreBlob must check it. Only blobs have this function.
 	RestoreBlob func(v *rdb.Value) ([]byte, error)

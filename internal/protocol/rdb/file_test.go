@@ -127,7 +127,10 @@ func TestWriter_KeepsExpiriesOfFieldsWithinTheLimitOfRedis(t *testing.T) {
 // come after it (1) or before it (2), and the module's own items.
 func moduleSection(name string, version int, when uint64, items ...Item) string {
 	m := ModuleValue{Name: name, Version: version, Items: append([]Item{Unsigned(when)}, items...)}
-	return string(m.append([]byte{opModule}))
+	var e encoder
+	m.encode(&e)
+	e.buf[0] = opModule // replaces the type
+	return string(e.buf)
 }
 
 func TestFile_SectionsOfModulesAroundTheKeysAreSkipped(t *testing.T) {

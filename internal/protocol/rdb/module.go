@@ -110,26 +110,27 @@ func (d *decoder) moduleItems() (items []Item) {
 	return items
 }
 
-func (m *ModuleValue) append(dst []byte) []byte {
+func (m *ModuleValue) encode(e *encoder) {
 	var id uint64
 	for i := range len(m.Name) {
 		id = id<<6 | uint64(strings.IndexByte(moduleLetters, m.Name[i]))
 	}
-	dst = appendLength(dst, id<<versionBits|uint64(m.Version))
+	e.begin(codeModule)
+	e.buf = appendLength(e.buf, id<<versionBits|uint64(m.Version))
 	for _, item := range m.Items {
-		dst = append(dst, byte(item.Kind))
+		e.buf = append(e.buf, byte(item.Kind))
 		switch item.Kind {
 		case ItemSigned, ItemUnsigned:
-			dst = appendLength(dst, item.Number)
+			e.buf = appendLength(e.buf, item.Number)
 		case ItemFloat:
-			dst = le.AppendUint32(dst, uint32(item.Number))
+			e.buf = le.AppendUint32(e.buf, uint32(item.Number))
 		case ItemDouble:
-			dst = le.AppendUint64(dst, item.Number)
+			e.buf = le.AppendUint64(e.buf, item.Number)
 		case ItemText:
-			dst = appendText(dst, item.Text)
+			e.text(item.Text)
 		}
 	}
-	return append(dst, byte(itemEnd))
+	e.buf = append(e.buf, byte(itemEnd))
 }
 
 // Bytes returns the size of the items: 8 bytes for each, and the strings.

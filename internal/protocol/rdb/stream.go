@@ -3,6 +3,7 @@ package rdb
 import (
 	"cmp"
 	"encoding/binary"
+	"iter"
 	"slices"
 	"sort"
 	"strconv"
@@ -19,6 +20,9 @@ type Stream struct {
 	// Uncounted says that the value comes from Redis 5 or 6, which do not store MaxDeleted, Added and
 	// Group.Read. They are estimates then.
 	Uncounted bool
+
+	// EntrySource replaces Entries when a stream that is not in memory is encoded. It is iterated twice.
+	EntrySource iter.Seq[StreamEntry]
 
 	plain bool // see MakePlain
 }
@@ -45,6 +49,10 @@ type Group struct {
 	Pending   []Pending // by ascending ID
 	// Released has the pending entries without a consumer, in the order in which XNACK has released them.
 	Released []StreamID
+
+	// PendingSource replaces Pending in the encoding, and then each consumer needs its own PendingSource. These
+	// series are read once, in the order of the groups and consumers. Pending still decides UsesRelease.
+	PendingSource Series[Pending]
 }
 
 // Consumer is a consumer of a group.
@@ -54,6 +62,8 @@ type Consumer struct {
 	// unix ms; Active is -1 if it has never read anything. Only Redis 7.2 and later store Active,
 	// and Dump only in the formats of Redis 8
 	Seen, Active int64
+
+	PendingSource Series[StreamID] // see Group.PendingSource
 }
 
 // Pending is an entry that a consumer has got and not acknowledged.
@@ -223,50 +233,66 @@ const (
 	blockBytes   = 4096
 )
 
-// append encodes the stream with its type.
-func (s *Stream) append(dst []byte) []byte {
-	code := s.code()
-	dst = append(dst, code)
-	var blocks [][]StreamEntry
+// blocks divides the entries into those of each listpack. A block is valid until the next one.
+func (s *Stream) blocks(yield func([]StreamEntry) bool) {
+	entries := s.EntrySource
+	if entries == nil {
+		entries = slices.Values(s.Entries)
+	}
+	var block []StreamEntry
 	size := 0
-	for _, entry := range s.Entries {
-		if last := len(blocks) - 1; last < 0 || len(blocks[last]) == blockEntries || size > blockBytes {
-			blocks = append(blocks, nil)
-			size = 0
-		}
-		last := len(blocks) - 1
-		blocks[last] = append(blocks[last], entry)
+	for entry := range entries {
+		block = append(block, entry)
 		for _, f := range entry.Fields {
 			size += len(f)
 		}
+		if len(block) == blockEntries || size > blockBytes {
+			if !yield(block) {
+				return
+			}
+			block = block[:0]
+			size = 0
+		}
 	}
-	dst = appendLength(dst, uint64(len(blocks)))
-	for _, entries := range blocks {
-		dst = appendText(dst, appendID(nil, entries[0].ID))
-		dst = appendText(dst, appendPacked(nil, blockParts(entries)))
+	if len(block) > 0 {
+		yield(block)
 	}
-	dst = appendLengths(dst, uint64(len(s.Entries)), s.Last.Ms, s.Last.Seq, s.First.Ms, s.First.Seq,
+}
+
+func (s *Stream) encode(e *encoder) {
+	var blocks, entries uint64
+	for block := range s.blocks {
+		blocks++
+		entries += uint64(len(block))
+	}
+	code := s.code()
+	e.begin(code)
+	e.buf = appendLength(e.buf, blocks)
+	for block := range s.blocks {
+		e.text(appendID(nil, block[0].ID))
+		e.text(appendPacked(nil, blockParts(block)))
+	}
+	e.buf = appendLengths(e.buf, entries, s.Last.Ms, s.Last.Seq, s.First.Ms, s.First.Seq,
 		s.MaxDeleted.Ms, s.MaxDeleted.Seq, s.Added, uint64(len(s.Groups)))
 	for _, g := range s.Groups {
-		dst = g.append(dst, code)
+		g.encode(e, code)
 	}
 	if code >= codeStream4 {
-		dst = cmp.Or(s.Producers, NewProducers()).append(dst)
+		e.buf = cmp.Or(s.Producers, NewProducers()).append(e.buf)
 	}
-	return dst
 }
 
 func appendID(dst []byte, id StreamID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Ms), id.Seq)
 }
 
-// appendIDs appends the number of IDs, and the IDs.
-func appendIDs(dst []byte, ids []StreamID) []byte {
-	dst = appendLength(dst, uint64(len(ids)))
-	for _, id := range ids {
-		dst = appendID(dst, id)
+// ids encodes the number of IDs, and the IDs.
+func (e *encoder) ids(ids Series[StreamID]) {
+	e.buf = appendLength(e.buf, uint64(ids.Len))
+	for id := range ids.All {
+		e.buf = appendID(e.buf, id)
+		e.flushIfFull()
 	}
-	return dst
 }
 
 func appendLengths(dst []byte, numbers ...uint64) []byte {
@@ -313,24 +339,28 @@ func blockParts(entries []StreamEntry) (parts [][]byte) {
 	return parts
 }
 
-func (g *Group) append(dst []byte, code uint8) []byte {
-	dst = appendText(dst, g.Name)
-	dst = appendLengths(dst, g.Last.Ms, g.Last.Seq, uint64(g.Read), uint64(len(g.Pending)))
+func (g *Group) encode(e *encoder, code uint8) {
+	pending := g.PendingSource.or(g.Pending)
+	e.text(g.Name)
+	e.buf = appendLengths(e.buf, g.Last.Ms, g.Last.Seq, uint64(g.Read), uint64(pending.Len))
+	for p := range pending.All {
+		e.buf = appendLength(le.AppendUint64(appendID(e.buf, p.ID), uint64(p.Delivered)), p.Count)
+		e.flushIfFull()
+	}
 	owned := map[int][]StreamID{} // by consumer
 	for _, p := range g.Pending {
 		owned[p.Consumer] = append(owned[p.Consumer], p.ID)
-		dst = appendLength(le.AppendUint64(appendID(dst, p.ID), uint64(p.Delivered)), p.Count)
 	}
-	dst = appendLength(dst, uint64(len(g.Consumers)))
+	e.buf = appendLength(e.buf, uint64(len(g.Consumers)))
 	for i, c := range g.Consumers {
-		dst = le.AppendUint64(appendText(dst, c.Name), uint64(c.Seen))
+		e.text(c.Name)
+		e.buf = le.AppendUint64(e.buf, uint64(c.Seen))
 		if code >= codeStream3 {
-			dst = le.AppendUint64(dst, uint64(c.Active))
+			e.buf = le.AppendUint64(e.buf, uint64(c.Active))
 		}
-		dst = appendIDs(dst, owned[i])
+		e.ids(c.PendingSource.or(owned[i]))
 	}
 	if code >= codeStream5 {
-		dst = appendIDs(dst, g.Released)
+		e.ids(Series[StreamID]{}.or(g.Released))
 	}
-	return dst
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strconv"
@@ -30,6 +31,9 @@ type Value struct {
 	Elements []Element // of a list, set, sorted set or hash
 	Stream   *Stream
 	Module   *ModuleValue
+
+	// Source replaces Elements when a value that is not in memory is encoded. It is iterated twice.
+	Source iter.Seq[Element]
 }
 
 // TypeName returns the name of the value's type, as in the reply of TYPE.
@@ -314,42 +318,62 @@ func (d *decoder) tuples(packed bool, size int) (parts [][]byte) {
 
 // append encodes the value with its type.
 func (v *Value) append(dst []byte) []byte {
-	switch v.Type {
-	case String:
-		return appendText(append(dst, codeString), v.Text)
-	case StreamType:
-		return v.Stream.append(dst)
-	case Module:
-		return v.Module.append(append(dst, codeModule))
+	e := encoder{buf: dst}
+	v.encode(&e)
+	return e.buf
+}
+
+func (v *Value) encode(e *encoder) {
+	switch {
+	case v.Type == String:
+		e.begin(codeString)
+		e.text(v.Text)
+	case v.Type == StreamType:
+		v.Stream.encode(e)
+	case v.Type == Module:
+		v.Module.encode(e)
+	case v.Source != nil:
+		e.collection(v.Type, v.Source)
+	default:
+		e.collection(v.Type, slices.Values(v.Elements))
 	}
-	first := v.Soonest(0) // the smallest expiry of a field
-	code := [...]uint8{List: codeList, Set: codeSet, Sorted: codeSorted, Hash: codeHash}[v.Type]
+}
+
+// collection encodes a list, set, sorted set or hash.
+func (e *encoder) collection(t Type, elements iter.Seq[Element]) {
+	var count uint64
+	var first int64 // the earliest expiry of a field
+	for element := range elements {
+		count++
+		if at := e.expiry(element.ExpireAt); t == Hash && at != 0 && (first == 0 || at < first) {
+			first = at
+		}
+	}
 	if first != 0 {
-		dst = le.AppendUint64(append(dst, codeHashTimes), uint64(first))
+		e.begin(codeHashTimes)
+		e.buf = le.AppendUint64(e.buf, uint64(first))
 	} else {
-		dst = append(dst, code)
+		e.begin([...]uint8{List: codeList, Set: codeSet, Sorted: codeSorted, Hash: codeHash}[t])
 	}
-	dst = appendLength(dst, uint64(len(v.Elements)))
-	for i := range v.Elements {
-		e := &v.Elements[i]
+	e.buf = appendLength(e.buf, count)
+	for element := range elements {
 		if first != 0 {
 			var after uint64
-			if e.ExpireAt != 0 {
-				after = uint64(e.ExpireAt-first) + 1
+			if element.ExpireAt != 0 {
+				after = uint64(e.expiry(element.ExpireAt)-first) + 1
 			}
-			dst = appendLength(dst, after)
+			e.buf = appendLength(e.buf, after)
 		}
-		if v.Type != List {
-			dst = appendText(dst, e.Key)
+		if t != List {
+			e.text(element.Key)
 		}
-		switch v.Type {
+		switch t {
 		case Sorted:
-			dst = le.AppendUint64(dst, math.Float64bits(e.Score))
+			e.buf = le.AppendUint64(e.buf, math.Float64bits(element.Score))
 		case List, Hash:
-			dst = appendText(dst, e.Value)
+			e.text(element.Value)
 		}
 	}
-	return dst
 }
 
 // appendForValkey is append for a hash whose fields expire, in the form of Valkey 9.

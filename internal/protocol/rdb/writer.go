@@ -10,8 +10,8 @@ import (
 // Writer writes a snapshot file for Redis 7 and later, and for Valkey. Some values need
 // a later Redis, or a file for Valkey 9: see OldestRedis.
 //
-// Servers refuse a file that has a key twice, and a scan of VegaDB can return a key twice. So the
-// writer remembers the keys, by 128 bits of hash: about 30 bytes for each.
+// Servers refuse a file that has a key twice, and a scan of VegaDB can return a key twice. So Add
+// remembers the keys, by 128 bits of hash: about 30 bytes for each.
 type Writer struct {
 	version  uint16 // the highest one that a value needs
 	valkey   bool
@@ -46,9 +46,6 @@ func newWriter(w io.Writer, signature string) *Writer {
 	out.write([]byte(signature))
 	return out
 }
-
-// TrustKeys lets the writer remember no keys. The caller must add each key only once.
-func (w *Writer) TrustKeys() { w.seen = nil }
 
 func (w *Writer) write(b []byte) {
 	if w.err == nil {
@@ -95,13 +92,11 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	if len(payload) < trailerBytes+1 {
 		return ErrChecksum
 	}
-	if w.seen != nil {
-		hash := [2]uint64{maphash.Bytes(w.seeds[0], key) + uint64(database), maphash.Bytes(w.seeds[1], key)}
-		if _, twice := w.seen[hash]; twice {
-			return w.err
-		}
-		w.seen[hash] = struct{}{}
+	hash := [2]uint64{maphash.Bytes(w.seeds[0], key) + uint64(database), maphash.Bytes(w.seeds[1], key)}
+	if _, twice := w.seen[hash]; twice {
+		return w.err
 	}
+	w.seen[hash] = struct{}{}
 	convert := ForRedis
 	if w.valkey {
 		convert = ForValkey
@@ -109,7 +104,26 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	if payload, err = convert(payload); err != nil {
 		return err
 	}
-	w.version = max(w.version, versionOf(payload[0]))
+	e := w.beginKey(database, key, expireAt)
+	e.begin(payload[0])
+	e.flush()
+	w.buf = e.buf
+	w.write(payload[1 : len(payload)-trailerBytes])
+	return w.err
+}
+
+// AddValue writes a key with its value in small pieces, so the value may have sources that exceed the memory. It is
+// only for a writer from NewWriter, and the caller must add each key only once.
+func (w *Writer) AddValue(database int, key []byte, expireAt int64, v *Value) error {
+	e := w.beginKey(database, key, expireAt)
+	v.encode(&e)
+	e.flush()
+	w.buf = e.buf
+	return w.err
+}
+
+// beginKey returns the encoder for a key's value. Its buffer holds the records that precede the value.
+func (w *Writer) beginKey(database int, key []byte, expireAt int64) encoder {
 	b := w.buf[:0]
 	if database != w.database {
 		b = appendLength(append(b, opDatabase), uint64(database))
@@ -118,11 +132,7 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	if expireAt != 0 {
 		b = le.AppendUint64(append(b, opExpiryMs), uint64(expireAt))
 	}
-	b = appendText(append(b, payload[0]), key)
-	w.buf = b
-	w.write(b)
-	w.write(payload[1 : len(payload)-trailerBytes])
-	return w.err
+	return encoder{buf: b, file: w, key: key}
 }
 
 // OldestRedis returns the first version of Redis that can load all values so far, such as "7.4".

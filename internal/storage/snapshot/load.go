@@ -56,6 +56,26 @@ func LoadFile(f File, open func(Meta) (Sink, error)) (Meta, error) {
 	return r.load(context.Background(), open, nil, 0)
 }
 
+// Bookmark is the position of a block in an open file.
+type Bookmark struct{ reader fileReader }
+
+// LoadTracked is like LoadFile, but does not close the file. During each call of the Sink, *position is the block in
+// which the first of the entries begins.
+func LoadTracked(f File, position *Bookmark, open func(Meta) (Sink, error)) (Meta, error) {
+	r := &fileReader{f: f, path: f.Name(), position: position}
+	if err := r.readEnds(); err != nil {
+		return Meta{}, err
+	}
+	return r.load(context.Background(), open, nil, 0)
+}
+
+// Load reads the file again, from the bookmark until the end or until the Sink returns an error. It does not disturb
+// other loads of the same file.
+func (b *Bookmark) Load(ctx context.Context, sink Sink) error {
+	r := b.reader
+	return r.each(ctx, sink, nil)
+}
+
 // VerifyFile is Verify for an open file, which it closes.
 func VerifyFile(f File) (Info, error) {
 	r, err := newReader(f, f.Name())
@@ -99,9 +119,9 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 	return info, nil
 }
 
-// load is Load with an optional check of the header, a context, progress, and a number of
+// load is Load with an optional function that checks and configures the reader, a context, progress, and a number of
 // further goroutines that call the Sink.
-func load(ctx context.Context, fs vfs.FS, path string, check func(string, Meta) error,
+func load(ctx context.Context, fs vfs.FS, path string, prepare func(*fileReader) error,
 	open func(Meta) (Sink, error), progress func(int64), helpers int,
 ) (Meta, error) {
 	r, err := openReader(fs, path)
@@ -109,8 +129,8 @@ func load(ctx context.Context, fs vfs.FS, path string, check func(string, Meta) 
 		return Meta{}, err
 	}
 	defer r.Close()
-	if check != nil {
-		if err := check(path, r.h.Meta); err != nil {
+	if prepare != nil {
+		if err := prepare(r); err != nil {
 			return Meta{}, err
 		}
 	}

@@ -29,6 +29,9 @@ type LoadOptions struct {
 	// so far are then invalid, and Open must empty or replace the table. If there is no older file, that call
 	// has a Meta with nothing but the group. There are never two calls for one group at the same time.
 	Open func(Meta) (Sink, error)
+	// Reserve, if not nil, is called before an entry that is larger than a block is read into memory. An error
+	// ends the load. release is called in any case, when the entry is no longer needed.
+	Reserve func(bytes int64) (release func(), err error)
 	// Progress, if not nil, is called with the number of bytes read and the total. The total grows if a
 	// file proves damaged. There are never two calls at the same time.
 	Progress func(done, total int64)
@@ -121,7 +124,7 @@ func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 			l.progress(0, c.Bytes)
 		}
 		left := c.Bytes
-		meta, err := load(ctx, l.fs, c.Path, l.check, open, func(n int64) {
+		meta, err := load(ctx, l.fs, c.Path, l.prepare, open, func(n int64) {
 			left -= n
 			l.progress(n, 0)
 		}, l.helpersFor(c.Bytes))
@@ -164,6 +167,12 @@ func (l *loader) helpersFor(bytes int64) int {
 	defer l.mu.Unlock()
 	share := float64(bytes) / float64(max(l.total, 1))
 	return min(max(int(math.Ceil(share*float64(l.o.Workers)))-1, 0), most)
+}
+
+// prepare is called before the blocks of a file are read.
+func (l *loader) prepare(r *fileReader) error {
+	r.reserve = l.o.Reserve
+	return l.check(r.path, r.h.Meta)
 }
 
 // check returns an error if a file belongs to another cluster or data directory. That is an operator's

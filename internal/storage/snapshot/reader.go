@@ -49,7 +49,12 @@ type fileReader struct {
 	large      []byte // a large entry, assembled from its pieces
 	largeBytes int64  // its complete length, according to its first piece
 
+	reserve func(bytes int64) (release func(), err error) // see LoadOptions.Reserve
+	release func()                                        // for large; nil: nothing is reserved
+
 	helpers *helpers // nil: the reader passes all entries to the sink itself
+
+	position *Bookmark // see LoadTracked; may be nil
 }
 
 // openReader reads and verifies header and footer, and checks that the file's name matches its header.
@@ -183,10 +188,16 @@ func (r *fileReader) readState(ctx context.Context) error {
 // each verifies every block after the state and passes the entries to sink. progress, if not nil, receives
 // the number of bytes read since its last call.
 func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes int64)) error {
+	defer r.releaseLarge()
 	scratch := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
 	for r.got.blocks < r.foot.blocks {
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if r.position != nil && r.large == nil {
+			r.position.reader = fileReader{
+				f: r.f, path: r.path, size: r.size, h: r.h, foot: r.foot, sums: r.sums, got: r.got, off: r.off,
+			}
 		}
 		at := r.off
 		bh, body, err := r.block()
@@ -339,9 +350,14 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 		return corrupt(r.path, at, "a large entry of %d bytes does not fit its pieces of %d", total, have)
 	case have < total && len(body) != MaxBlockBytes:
 		return corrupt(r.path, at, "a piece of a large entry has %d bytes in place of %d", len(body), MaxBlockBytes)
+	case first && r.reserve != nil:
+		var err error
+		r.release, err = r.reserve(r.largeBytes)
+		return err
 	case have < total:
 		return nil
 	}
+	defer r.releaseLarge()
 	e := &scratch[0]
 	if _, err := decodeEntry(r.large, r.h.Index, e); err != nil {
 		return corrupt(r.path, at, "%v", err)
@@ -350,6 +366,13 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 	r.large = nil
 	r.count(e)
 	return sink(scratch[:1])
+}
+
+func (r *fileReader) releaseLarge() {
+	if r.release != nil {
+		r.release()
+		r.release = nil
+	}
 }
 
 // growLarge makes room for the next piece. It takes few steps, and the last one has the exact size, because a container

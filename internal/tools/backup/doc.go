@@ -56,8 +56,8 @@
 // one as a tar archive, for the console. [Open] reads the manifest, [Backup.Verify] checks all
 // files, and [Backup.All] iterates over the entries. They can be restored into a cluster with any
 // number of partitions, and [Backup.Load] fills the tables of a new node. [Scan] reads the entries of a
-// running cluster without a copy, and [WriteRDB] makes a snapshot file for Redis of them. [Compose]
-// writes a backup of other entries.
+// running cluster without a copy, and [WriteRDB] makes a snapshot file for Redis of them, without
+// holding a large collection in memory. [Compose] writes a backup of other entries.
 //
 // # Left out
 //

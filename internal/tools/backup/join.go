@@ -1,8 +1,6 @@
 package backup
 
 import (
-	"bytes"
-
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -10,7 +8,7 @@ import (
 // joiner passes on the entries of a snapshot. A large collection comes in several parts, which it joins.
 type joiner struct {
 	path string
-	pass func(e *store.Entry, value []byte) error
+	pass func(e *store.Entry) error // e is valid only during the call
 
 	table *store.Table // has the collection whose parts are arriving; nil: there was none yet
 	key   []byte
@@ -27,10 +25,8 @@ func (j *joiner) take(e *store.Entry) error {
 	switch {
 	case types.Table().TypeOf(e.Kind) == nil:
 		return errKind(j.path, e.Kind)
-	case e.Kind == store.KindString:
-		return j.pass(e, e.Value)
 	case e.Part == store.Whole:
-		return j.pass(e, types.Table().Dump(e))
+		return j.pass(e)
 	}
 	if j.table == nil {
 		j.table = store.New(store.Options{Stripes: 1})
@@ -49,12 +45,11 @@ func (j *joiner) end() error {
 	s, h := j.table.LockKey(j.key)
 	var e store.Entry
 	s.Find(h, j.key, &e)
-	value := types.Table().Dump(&e)
-	e.Key = bytes.Clone(e.Key)
+	err := j.pass(&e)
 	s.Delete(h, j.key)
 	s.Unlock()
 	j.table.Sweep(0, sweepEntries) // frees the memory of the collection
-	return j.pass(&e, value)
+	return err
 }
 
 // sweepEntries is how many entries a sweep visits. There is at most one.

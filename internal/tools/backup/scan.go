@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 // ErrInterrupted means that Scan has passed on only a part of the entries.
@@ -19,12 +19,22 @@ var ErrInterrupted = errors.New("a leader has changed during the transfer: begin
 func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*Manifest, error) {
 	t := newTaker(db, nil, o)
 	passed := false
-	return t.withoutFolder(ctx, func(ctx context.Context, partition int) (*File, error) {
-		f, err := t.scan(ctx, partition, func(e Entry) error {
+	return t.scanAll(ctx, &passed, func(ctx context.Context, in snapshot.File, f *File) error {
+		return walk(ctx, in, t.m, f, func(e Entry) error {
 			passed = true
 			return each(e)
 		})
-		if passed && errors.Is(err, errGone) {
+	})
+}
+
+// readFile reads the file f of a backup, which is open as in, and closes it.
+type readFile func(ctx context.Context, in snapshot.File, f *File) error
+
+// scanAll reads the files of all partitions. It can start over until read has set *passed.
+func (t *taker) scanAll(ctx context.Context, passed *bool, read readFile) (*Manifest, error) {
+	return t.withoutFolder(ctx, func(ctx context.Context, partition int) (*File, error) {
+		f, err := t.scan(ctx, partition, read)
+		if *passed && errors.Is(err, errGone) {
 			return nil, ErrInterrupted
 		}
 		return f, err
@@ -32,7 +42,7 @@ func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*
 }
 
 // scan reads the file of a partition where it is.
-func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error) (*File, error) {
+func (t *taker) scan(ctx context.Context, partition int, read readFile) (*File, error) {
 	r := t.newReception(partition)
 	in, err := OpenPieces(fileName(partition), func(offset int64) ([]byte, int64, error) {
 		r.off = offset
@@ -46,7 +56,7 @@ func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error)
 		return nil, err
 	}
 	f := r.announced()
-	if err := walk(ctx, in, t.m, f, each); err != nil {
+	if err := read(ctx, in, f); err != nil {
 		return nil, err
 	}
 	_, _ = r.ask(ctx, wire.BackupEnd) // optional: the node would close the backup after a timeout
@@ -57,19 +67,15 @@ func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error)
 // only the function libraries. After an error, out has nothing or a file without its end.
 func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) error {
 	w := rdb.NewWriter(out)
-	w.TrustKeys()
 	t := newTaker(db, nil, Options{})
 	var err error
 	if entries {
-		t.m, err = Scan(ctx, db, t.o, func(e Entry) error {
-			if !e.Typed && database.IsDefinitions(e.Key, e.Value) {
-				return nil
-			}
-			if !e.Typed {
-				e.Value = rdb.Dump(&rdb.Value{Text: e.Value})
-			}
-			number, key := database.Split(e.Key)
-			return w.Add(number, key, e.ExpireAt, e.Value)
+		passed := false
+		t.m, err = t.scanAll(ctx, &passed, func(ctx context.Context, in snapshot.File, f *File) error {
+			return convert(ctx, in, w, func(s *snapshot.Meta) error {
+				passed = passed || s.Entries > 0
+				return checkMeta(in.Name(), s, t.m, f)
+			})
 		})
 	} else {
 		err = t.addFunctions(ctx)

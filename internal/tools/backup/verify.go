@@ -178,9 +178,13 @@ func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 
 // walk passes on the entries of the file f of m, which is open as in. It closes in.
 func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func(Entry) error) error {
-	j := joiner{path: in.Name(), pass: func(e *store.Entry, value []byte) error {
+	j := joiner{path: in.Name(), pass: func(e *store.Entry) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		value := e.Value
+		if e.Kind != store.KindString {
+			value = types.Table().Dump(e)
 		}
 		return each(Entry{
 			Key:      e.Key,

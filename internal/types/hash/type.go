@@ -25,6 +25,7 @@ func Type() *command.Type {
 		Encoding:          encoding,
 		Format:            rdb.Hash,
 		Dump:              collection.Dump(rdb.Hash),
+		DumpParts:         collection.DumpParts(rdb.Hash),
 		RestoreCollection: collection.Restore,
 		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Key) + len(e.Value) + 6 },
 		Preview:           command.Preview{Size: "HLEN", Unit: "element", Units: "elements"},

@@ -25,6 +25,7 @@ func Type() *command.Type {
 		Encoding:          encoding,
 		Format:            rdb.List,
 		Dump:              collection.Dump(rdb.List),
+		DumpParts:         collection.DumpParts(rdb.List),
 		RestoreCollection: collection.Restore,
 		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Value) + 1 },
 		Preview:           command.Preview{Size: "LLEN", Unit: "element", Units: "elements"},

@@ -26,6 +26,7 @@ func Type() *command.Type {
 		Encoding:          encoding,
 		Format:            rdb.Set,
 		Dump:              collection.Dump(rdb.Set),
+		DumpParts:         collection.DumpParts(rdb.Set),
 		RestoreCollection: collection.Restore,
 		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Key) + 4 },
 		Preview:           command.Preview{Size: "SCARD", Unit: "element", Units: "elements"},

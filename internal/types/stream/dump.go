@@ -19,11 +19,7 @@ func (s *stream) dump() *rdb.Stream {
 		Added:      uint64(s.added),
 	}
 	for _, e := range s.From(0) {
-		entry := rdb.StreamEntry{ID: rdb.StreamID(s.idOf(e.Key))}
-		for r := s.readEntry(e.Value); r.left > 0; {
-			entry.Fields = append(entry.Fields, r.next(nil))
-		}
-		out.Entries = append(out.Entries, entry)
+		out.Entries = append(out.Entries, s.dumpEntry(e.Key, e.Value))
 	}
 	for _, g := range s.groups() {
 		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
@@ -37,12 +33,9 @@ func (s *stream) dump() *rdb.Stream {
 		from, to := g.places(nil, streamID{}, maxStreamID)
 		for i := from; i < to; i++ {
 			p := g.pendingAt(i)
-			group.Pending = append(group.Pending, rdb.Pending{
-				ID:        rdb.StreamID(p.id),
-				Consumer:  places[p.consumer],
-				Delivered: p.delivered(),
-				Count:     uint64(p.times),
-			})
+			dumped := p.dump()
+			dumped.Consumer = places[p.consumer]
+			group.Pending = append(group.Pending, dumped)
 			if p.consumer == noConsumer {
 				released = append(released, p)
 			}
@@ -55,6 +48,20 @@ func (s *stream) dump() *rdb.Stream {
 	}
 	out.Producers = s.producers(0).dump()
 	return out
+}
+
+// dumpEntry converts a stored entry. The result refers to value.
+func (s *stream) dumpEntry(key, value []byte) rdb.StreamEntry {
+	entry := rdb.StreamEntry{ID: rdb.StreamID(s.idOf(key))}
+	for r := s.readEntry(value); r.left > 0; {
+		entry.Fields = append(entry.Fields, r.next(nil))
+	}
+	return entry
+}
+
+// dump converts a pending entry, except for its consumer.
+func (p pending) dump() rdb.Pending {
+	return rdb.Pending{ID: rdb.StreamID(p.id), Delivered: p.delivered(), Count: uint64(p.times)}
 }
 
 // dump returns the producers with all their requests; nil if the stream has never used them.

@@ -23,6 +23,7 @@ func Type() *command.Type {
 		Encoding:          func(*store.Entry) string { return "stream" },
 		Format:            rdb.StreamType,
 		Dump:              dump,
+		DumpParts:         dumpParts,
 		RestoreCollection: restore,
 		RestoredBytes:     restoredBytes,
 		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Key) + len(e.Value) + 6 },

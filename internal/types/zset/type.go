@@ -26,6 +26,7 @@ func Type() *command.Type {
 		Encoding:          encoding,
 		Format:            rdb.Sorted,
 		Dump:              collection.Dump(rdb.Sorted),
+		DumpParts:         collection.DumpParts(rdb.Sorted),
 		RestoreCollection: collection.Restore,
 		ElementBytes:      elementBytes,
 		Preview:           command.Preview{Size: "ZCARD", Unit: "element", Units: "elements"},

@@ -54,6 +54,16 @@ func Dump(format rdb.Type) func(e *store.Entry) rdb.Value {
 	}
 }
 
+// DumpParts returns Type.DumpParts for such a collection.
+func DumpParts(format rdb.Type) func(store.Elements) (rdb.Value, func()) {
+	return func(elements store.Elements) (rdb.Value, func()) {
+		source := func(yield func(rdb.Element) bool) {
+			elements(func(e store.Element, _ bool) bool { return yield(rdb.Element(e)) })
+		}
+		return rdb.Value{Type: format, Source: source}, func() {}
+	}
+}
+
 // Restore is Type.RestoreCollection for such a collection.
 func Restore(to *store.Collection, v *rdb.Value, now int64, _ *store.StreamElements) {
 	v.Elements = slices.DeleteFunc(v.Elements, func(e rdb.Element) bool {

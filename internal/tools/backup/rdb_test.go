@@ -1,0 +1,137 @@
+package backup
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"runtime"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// sampleValue returns a collection of n elements of about 200 bytes.
+func sampleValue(kind uint8, n int) *rdb.Value {
+	v := &rdb.Value{Type: types.Table().TypeOf(kind).Format}
+	if kind == store.KindStream {
+		v.Stream = sampleStream(n)
+		return v
+	}
+	for i := range n {
+		e := rdb.Element{Key: fmt.Appendf(nil, "%0200d", i), Value: fmt.Appendf(nil, "%0200d", i), Score: float64(i)}
+		if kind == store.KindHash && i > n/2 {
+			e.ExpireAt = int64(2*n - i)
+		}
+		v.Elements = append(v.Elements, e)
+	}
+	return v
+}
+
+// sampleStream returns a stream whose groups and consumers were not created in the order of their names.
+func sampleStream(n int) *rdb.Stream {
+	s := &rdb.Stream{Last: rdb.StreamID{Ms: uint64(n)}, Added: uint64(n)}
+	consumers := []rdb.Consumer{{Name: []byte("z")}, {Name: []byte("idle")}, {Name: []byte("a")}}
+	var pending []rdb.Pending
+	for i := range n {
+		id := rdb.StreamID{Ms: uint64(i + 1)}
+		fields := [][]byte{[]byte("job"), fmt.Appendf(nil, "%0200d", i)}
+		s.Entries = append(s.Entries, rdb.StreamEntry{ID: id, Fields: fields})
+		pending = append(pending, rdb.Pending{ID: id, Consumer: i % 2 * 2, Delivered: int64(i), Count: 1})
+	}
+	released := []rdb.Pending{{ID: s.Last, Consumer: rdb.NoConsumer}}
+	s.Groups = []rdb.Group{
+		{Name: []byte("workers"), Last: s.Last, Consumers: consumers, Pending: pending},
+		{Name: []byte("released"), Last: s.Last, Pending: released, Released: []rdb.StreamID{s.Last}},
+		{Name: []byte("audit"), Last: s.Last, Consumers: consumers, Pending: pending[:n/2]},
+	}
+	s.Producers = rdb.NewProducers()
+	s.Producers.List = []rdb.Producer{{Name: []byte("p"), Requests: []rdb.Request{{Key: []byte("r"), Entry: s.Last}}}}
+	return s
+}
+
+// restore stores a value, and returns its DUMP payload, which does not depend on the order in v.
+func restore(table *store.Table, key string, kind uint8, v *rdb.Value) []byte {
+	stripe, hash := table.LockKey([]byte(key))
+	defer stripe.Unlock()
+	var c store.Collection
+	c.Open(stripe, hash, []byte(key), kind, false)
+	types.Table().TypeOf(kind).RestoreCollection(&c, v, 0, new(store.StreamElements))
+	c.Close(store.Meta{Version: 1})
+	var e store.Entry
+	stripe.Find(hash, []byte(key), &e)
+	return types.Table().Dump(&e)
+}
+
+// heapMeter discards what is written to it, and records the largest size of the live heap at that time.
+type heapMeter struct {
+	writes int
+	peak   uint64
+}
+
+func (m *heapMeter) Write(p []byte) (int, error) {
+	if m.writes%8 == 0 {
+		runtime.GC()
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		m.peak = max(m.peak, stats.HeapAlloc)
+	}
+	m.writes++
+	return len(p), nil
+}
+
+func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
+	const maxHeapGrowth = 3 * maxBufferedBytes
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, kind := range []uint8{store.KindList, store.KindSet, store.KindSorted, store.KindHash, store.KindStream} {
+		table := store.New(store.Options{})
+		defer table.Close()
+		want := map[string][]byte{}
+		for _, n := range []int{2, 50, 2000, 40_000} { // packed, one part, buffered, and read again
+			want[fmt.Sprint(n)] = restore(table, fmt.Sprint(n), kind, sampleValue(kind, n))
+		}
+		fs := vfs.NewMem()
+		view := table.NewView()
+		info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{Group: 1, Index: 1}, view, snapshot.WriteOptions{})
+		view.Close()
+		check(err)
+		convertTo := func(out io.Writer) {
+			in, err := fs.Open(info.Path)
+			check(err)
+			w := rdb.NewWriter(out)
+			check(convert(t.Context(), in, w, func(*snapshot.Meta) error { return nil }))
+			check(w.Close())
+		}
+
+		var before, during heapMeter
+		before.Write(nil)
+		convertTo(&during)
+		if during.peak > before.peak+maxHeapGrowth {
+			t.Errorf("kind %d: the heap grew by %d bytes, want at most %d", kind, during.peak-before.peak, maxHeapGrowth)
+		}
+
+		var file bytes.Buffer
+		convertTo(&file)
+		r, err := rdb.NewReader(&file)
+		check(err)
+		for r.Next() {
+			v, err := new(rdb.Restorer).Value(r.Raw)
+			check(err)
+			if bytes.Equal(restore(table, "copy", kind, v), want[string(r.Key)]) {
+				delete(want, string(r.Key))
+			}
+		}
+		check(r.Err())
+		for key := range want {
+			t.Errorf("kind %d: the value with %s elements is missing or different", kind, key)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package stream
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// dumpParts is Type.DumpParts. It keeps only an outline of the stream in memory: its groups, consumers, producers
+// and released entries. The entries and the pending entries are read again while the value is encoded.
+func dumpParts(elements store.Elements) (v rdb.Value, release func()) {
+	table := store.New(store.Options{Stripes: 1})
+	stripe, hash := table.LockKey(nil)
+	outline := new(store.Collection)
+	outline.Open(stripe, hash, nil, store.KindStream, false)
+	counts := readOutline(outline, elements)
+	s := streamOf(outline)
+	out := s.dump()
+	out.EntrySource = func(yield func(rdb.StreamEntry) bool) {
+		for e, side := range elements {
+			// The encoder keeps several entries, so each needs its own memory.
+			if side || !yield(s.dumpEntry(e.Key, bytes.Clone(e.Value))) {
+				return
+			}
+		}
+	}
+
+	// The encoder alternates between the two kinds of records, so each kind has its own cursor. Cursors only move
+	// forward, so the groups and consumers must be in the order of their records, which is that of their numbers.
+	nextPending, stopPending := iter.Pull2(elements)
+	nextOwned, stopOwned := iter.Pull2(elements)
+	slices.SortFunc(out.Groups, func(a, b rdb.Group) int {
+		return cmp.Compare(s.group(a.Name).number, s.group(b.Name).number)
+	})
+	for i := range out.Groups {
+		group := &out.Groups[i]
+		g := s.group(group.Name)
+		group.PendingSource = records(nextPending, g.groupKey(sidePending), counts, dumpPendingRecord)
+		slices.SortFunc(group.Consumers, func(a, b rdb.Consumer) int {
+			return cmp.Compare(g.consumer(a.Name).number, g.consumer(b.Name).number)
+		})
+		for j := range group.Consumers {
+			c := &group.Consumers[j]
+			number := g.consumer(c.Name).number
+			c.PendingSource = records(nextOwned, g.groupKey(sideOwned, number), counts, dumpOwnedRecord)
+		}
+	}
+	return rdb.Value{Type: rdb.StreamType, Stream: out}, func() {
+		stopPending()
+		stopOwned()
+		outline.Discard()
+		stripe.Unlock()
+		table.Close()
+	}
+}
+
+// idBytes is the size of the ID at the end of the keys of sidePending and sideOwned.
+const idBytes = 16
+
+// readOutline copies the elements that dumpParts keeps in memory. It returns the number of records of sidePending
+// and sideOwned for each key without its ID.
+func readOutline(outline *store.Collection, elements store.Elements) (counts map[string]int) {
+	counts = map[string]int{}
+	for e, side := range elements {
+		if !side {
+			if outline.Len() == 0 { // the format names the first ID
+				outline.Set(e.Key, e.Value)
+			}
+			continue
+		}
+		keep := true
+		switch e.Key[0] {
+		case sidePending:
+			counts[string(e.Key[:len(e.Key)-idBytes])]++
+			p := pendingOf(streamID{}, e.Value)
+			keep = p.consumer == noConsumer || p.times == math.MaxInt64 // see rdb.Group.UsesRelease
+		case sideOwned:
+			counts[string(e.Key[:len(e.Key)-idBytes])]++
+			keep = false
+		case sideDelivered, sideRequest, sideExpiring:
+			keep = false
+		}
+		if keep {
+			outline.Side().Set(e.Key, e.Value)
+		}
+	}
+	return counts
+}
+
+// records returns the records whose keys consist of prefix and an ID. It reads them from the cursor next.
+func records[T any](
+	next func() (e store.Element, side, ok bool), prefix []byte, counts map[string]int,
+	convert func(id streamID, value []byte) T,
+) rdb.Series[T] {
+	prefix = bytes.Clone(prefix)
+	count := counts[string(prefix)]
+	return rdb.Series[T]{Len: count, All: func(yield func(T) bool) {
+		for left := count; left > 0; {
+			e, side, ok := next()
+			if !ok {
+				return
+			}
+			if !side || !bytes.HasPrefix(e.Key, prefix) {
+				continue
+			}
+			if !yield(convert(streamIDOf(e.Key[len(prefix):]), e.Value)) {
+				return
+			}
+			left--
+		}
+	}}
+}
+
+func dumpPendingRecord(id streamID, value []byte) rdb.Pending { return pendingOf(id, value).dump() }
+
+func dumpOwnedRecord(id streamID, _ []byte) rdb.StreamID { return rdb.StreamID(id) }
