@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -198,12 +199,17 @@ func (o *outcome) Failed(err error)                { o.done <- err }
 // put writes at the leader until it is acknowledged.
 func (c *testCluster) put(key, value string) {
 	c.t.Helper()
+	c.submit(key, command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{}))
+}
+
+// submit is put for any entry that writes key.
+func (c *testCluster) submit(key string, entry []byte) {
+	c.t.Helper()
 	suite.Eventually(c.t, "put "+key, func() bool {
 		n := c.leader(c.partitionOf(key))
 		p := n.set.Partition([]byte(key))
 		o := newOutcome()
-		e := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
-		pos, err := n.set.Writer.Submit(p, n.Now(), e, o)
+		pos, err := n.set.Writer.Submit(p, n.Now(), slices.Clone(entry), o)
 		if err != nil {
 			return false
 		}

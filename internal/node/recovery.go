@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 
@@ -23,12 +24,12 @@ type recovery struct {
 	libraries  [][]byte               // the sources of the imported function libraries
 	// salvages is set for "vega-server recover", which also needs the copies that a start would discard.
 	salvages bool
+	memory   recoveryMemory
 
 	// The results of the steps. The index of both slices is the group.
-	loaded         []snapshot.Loaded
-	groups         []*datadir.GroupRecovery
-	recentChildren map[uint32]bool // by group: see findRecentChildren
-	replayed       int64           // approximate bytes of the log's records that no snapshot contains
+	loaded   []snapshot.Loaded
+	groups   []*datadir.GroupRecovery
+	replayed int64 // approximate bytes of the log's records that no snapshot contains
 }
 
 func (n *Node) newRecovery() *recovery { return &recovery{Node: n, partitions: n.set.Partitions()} }
@@ -54,15 +55,16 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	if err := snapshot.Clean(r.opts.FS, r.dir.SnapshotDir()); err != nil && !datadir.IsReadOnly(err) {
 		return err
 	}
-	if r.set.Memory.Budget().Limited() && !r.salvages {
-		if err := r.findRecentChildren(groups[1:]); err != nil {
-			return err
-		}
+	r.memory.set = r.set
+	r.memory.tables = make([]tableState, len(r.partitions))
+	if !r.salvages {
+		r.memory.budget = r.set.Memory.Budget()
 	}
 	r.loaded, err = snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
 		Workers: r.workers(), ConcurrentSinks: true,
 		Cluster: r.dir.Cluster, Partitions: uint32(r.dir.Partitions),
 		Open:     r.openForLoad,
+		Reserve:  r.memory.reserveValue,
 		Progress: r.progress.set,
 	})
 	if err != nil {
@@ -109,13 +111,42 @@ func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions",
 			m.Group, len(r.partitions))
 	}
-	r.partitions[p].Open()
-	t := r.partitions[p].ReplaceTable(int(m.Entries))
-	t.SetTime(m.Timestamp)
-	if r.recentChildren[m.Group] {
-		return discardEntries, nil
+	if m.Index == 0 {
+		return r.memory.open(r.partitions[p], m, pinned), nil
 	}
-	return t.LoadAll, nil
+	return r.memory.open(r.partitions[p], m, reloadable), nil
+}
+
+// useSnapshot makes sure that a partition's table holds its snapshot, and keeps it in memory from now on. If the
+// file has to be loaded again, it is too late to fall back on an older one.
+func (r *recovery) useSnapshot(ctx context.Context, group uint32) error {
+	p := r.partitions[group-1]
+	if r.memory.pin(p) != unloaded {
+		return nil
+	}
+	loaded, err := snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), []uint32{group}, snapshot.LoadOptions{
+		Workers: r.workers(), ConcurrentSinks: true,
+		Open:    func(m snapshot.Meta) (snapshot.Sink, error) { return r.memory.open(p, m, pinned), nil },
+		Reserve: r.memory.reserveValue,
+	})
+	if want := r.loaded[group].Path; err == nil && loaded[0].Path != want {
+		return fmt.Errorf("%s could not be read a second time (%v); check the disk, and start again",
+			want, loaded[0].Problems)
+	}
+	return err
+}
+
+// useRemainingSnapshots calls useSnapshot for all replicas that the node keeps.
+func (r *recovery) useRemainingSnapshots(ctx context.Context) error {
+	for _, g := range r.groups[1:] {
+		if status := r.describe().StatusOf(g); status == statusAbsent || status == statusDamaged {
+			continue
+		}
+		if err := r.useSnapshot(ctx, g.Group()); err != nil {
+			return err
+		}
+	}
+	return r.memory.reserve(0)
 }
 
 func discardEntries([]store.Entry) error { return nil }
@@ -133,7 +164,12 @@ func (r *recovery) prepareGroups() {
 			continue
 		}
 		p := r.partitions[group-1]
-		g.Apply = p.Replay
+		g.Apply = func(e raftgroup.Entry) error {
+			if err := r.memory.reserve(int64(len(e.Payload))); err != nil {
+				return err
+			}
+			return p.Replay(e)
+		}
 		g.Reset = func() {
 			p.Locked(func(*statemachine.Group) { p.Reset() })
 			r.files.SetNewest(group, 0)
@@ -154,10 +190,17 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 	const recordOverhead = 32 // the approximate size of a record without its payload
 	r.prepareGroups()
 	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, r.workers())
-	replayer.postponed = r.postponedLoads(ctx)
+	replayer.useSnapshot = func(group uint32) error { return r.useSnapshot(ctx, group) }
+	for _, l := range r.loaded[1:] {
+		if l.Path != "" {
+			replayer.unusedSnapshots[l.Group] = l.Meta.Index
+		}
+	}
+	replayer.sideloads.Reserve = r.memory.reserve
 	replayer.salvages = r.salvages
 	o.FS = r.opts.FS
 	o.Dir = r.dir.LogDir()
+	o.ReserveMemory = r.memory.reserve
 	log, err := wal.Open(o, func(rec wal.Record) error {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -173,17 +216,23 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 		err = nil
 	}
 	err = cmp.Or(err, replayer.finish())
-	if err == nil {
+	if err == nil && r.memory.err() == nil { // a dry run must not put replicas into quarantine
 		err = check()
 	}
 	if err == nil {
-		err = r.loadRemaining(replayer.postponed)
+		err = r.useRemainingSnapshots(ctx)
+	}
+	if err == nil {
+		err = r.memory.err()
 	}
 	if err == nil {
 		return log, nil
 	}
 	if log != nil {
 		log.Close()
+	}
+	if errors.Is(err, ErrDataDoesNotFit) {
+		return nil, err
 	}
 	return nil, fmt.Errorf("recover the log in %s: %w", o.Dir, err)
 }

@@ -29,10 +29,12 @@ type replayer struct {
 	partitions []*partition.Partition
 	sideloads  *sideload.Replay
 	joined     []wal.Record // copies of the first parts of a write to several partitions
-	// postponed has the functions that load the snapshots of some groups: see recovery.findRecentChildren. The
-	// replayer deletes those that it has called.
-	postponed map[uint32]func() error
-	salvages  bool // see recovery
+	salvages   bool         // see recovery
+
+	// unusedSnapshots has the index of each group's snapshot, until the log reaches an entry after it. The replayer
+	// then calls useSnapshot while all workers are idle.
+	unusedSnapshots map[uint32]uint64
+	useSnapshot     func(group uint32) error
 }
 
 // replayRecord is a record with the parts of its write: see Partition.SetJoined.
@@ -65,7 +67,9 @@ const (
 func newReplayer(
 	groups []*datadir.GroupRecovery, partitions []*partition.Partition, sideloaded *sideload.Files, workers int,
 ) *replayer {
-	r := &replayer{groups: groups, partitions: partitions, sideloads: sideloaded.Replay()}
+	r := &replayer{
+		groups: groups, partitions: partitions, sideloads: sideloaded.Replay(), unusedSnapshots: map[uint32]uint64{},
+	}
 	for range min(workers, len(groups)) {
 		w := &replayWorker{in: make(chan *replayBatch, replayBatches), free: make(chan *replayBatch, replayBatches)}
 		for range replayBatches - 1 {
@@ -131,10 +135,10 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	if rec.Type == raftgroup.RecordFork && rec.Group > 0 {
 		return r.addFork(rec)
 	}
-	if load := r.postponed[rec.Group]; load != nil && rec.Type != raftgroup.RecordState {
-		delete(r.postponed, rec.Group)
+	if index, unused := r.unusedSnapshots[rec.Group]; unused && raftgroup.IsEntry(rec.Type) && rec.Index > index {
+		delete(r.unusedSnapshots, rec.Group)
 		r.drainAll()
-		if err := load(); err != nil {
+		if err := r.useSnapshot(rec.Group); err != nil {
 			return err
 		}
 	}

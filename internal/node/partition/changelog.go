@@ -14,6 +14,9 @@ var ErrNoChangeLog = wire.NewError(wire.Unsupported,
 
 // Track returns the partition's change log; nil: the node records none.
 func (p *Partition) Track() *recorder.Track {
+	if p.set.discarded.Load() {
+		return nil
+	}
 	t := p.track.Load()
 	if t == nil && p.set.Recorder != nil {
 		t = p.set.Recorder.Track(p.Number)

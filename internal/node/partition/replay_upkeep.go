@@ -41,6 +41,33 @@ func (u *replayUpkeep) runIfDue(s *Set) {
 	u.dueAt.Store(s.Memory.Taken() + max(s.Memory.Used()/growthShare, minGrowth))
 }
 
+// CompactReplayed frees all memory that recovery does not need, however little that is.
+func (s *Set) CompactReplayed() {
+	for _, p := range s.all {
+		if p.sweepReplayed() {
+			p.Table.Compact()
+		}
+	}
+}
+
+// DiscardReplayed empties all tables during recovery, after which the node must not start. The replay may continue,
+// but its results are wrong, so the change log no longer records them.
+func (s *Set) DiscardReplayed() {
+	s.discarded.Store(true)
+	for _, p := range s.all {
+		p.mu.Lock()
+		if p.IsOpen() {
+			for _, f := range p.Recovered.Forks {
+				f.View.Close()
+				f.Restored = true
+			}
+			p.Table.Clear()
+		}
+		p.mu.Unlock()
+	}
+	s.CompactReplayed()
+}
+
 // sweepReplayed removes the keys that the sweeper may remove at this point of the log: those that have expired by
 // the log time, and are not watched. It reports whether the partition is open.
 func (p *Partition) sweepReplayed() (open bool) {

@@ -17,12 +17,18 @@ import (
 //	…                                  // apply it
 //	r.After(group, index, table, ops)  // also if a snapshot contains it
 type Replay struct {
+	// Reserve is called with the size of each part of a value before it is loaded. An error stops the load.
+	Reserve func(bytes int64) error
+
 	files *Files
 	held  map[uint64]*store.DetachedValue // by number
 }
 
 // Replay starts a replay. Nothing else may use f before its Close.
-func (f *Files) Replay() *Replay { return &Replay{f, map[uint64]*store.DetachedValue{}} }
+func (f *Files) Replay() *Replay {
+	unlimited := func(int64) error { return nil }
+	return &Replay{Reserve: unlimited, files: f, held: map[uint64]*store.DetachedValue{}}
+}
 
 // Before holds the values that an entry lends, and offers t those that it takes. The error means
 // that a value is lost.
@@ -35,8 +41,13 @@ func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) er
 		if r.held[op.Number] == nil {
 			v := t.NewDetachedValue()
 			path := r.files.path(&Value{Group: group, Number: op.Number})
-			_, err := snapshot.Load(r.files.FS, path,
-				func(snapshot.Meta) (snapshot.Sink, error) { return snapshot.Each(v.Load), nil })
+			sink := snapshot.Each(func(e *store.Entry) error {
+				if err := r.Reserve(int64(len(e.Value))); err != nil {
+					return err
+				}
+				return v.Load(e)
+			})
+			_, err := snapshot.Load(r.files.FS, path, func(snapshot.Meta) (snapshot.Sink, error) { return sink, nil })
 			if err != nil {
 				v.Close()
 				return err

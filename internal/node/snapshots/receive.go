@@ -110,6 +110,12 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			// A start will not replay the entries before this snapshot.
 			r.store.Partitions.OfGroup(h.Group).Track().Seal(ctx)
 		}
+		// The snapshot may need the memory that the last entries of other groups have freed. Recovery applies
+		// those entries only if the log shows that they are committed.
+		r.Loop.DoAndWait(func() { err = r.Loop.Record(r.Loop.Host().StateRecords()...) })
+		if err != nil {
+			return err
+		}
 		// The replica's first hard state was appended before the Raft loop answered. It must be durable now:
 		// recovery takes a snapshot of a Raft group without a hard state as proof of lost votes.
 		return r.store.log.Sync(ctx)

@@ -10,11 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 // run starts a Scheduler that ends with the test.
@@ -106,26 +103,4 @@ func TestLocalGroups_DoNotWaitForALoopThatHasEnded(t *testing.T) {
 	if _, err := g.recordStates(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
 		t.Error(err)
 	}
-}
-
-func TestScheduler_InAContainerSavesShrunkPartitionsBeforeGrownOnes(t *testing.T) {
-	files := begunStore(t)
-	files.Memory.Within(footprint.NewBudget(256 << 20))
-	resize := func(number, bytes int) {
-		entry := command.AppendPut(command.Begin(nil), []byte("key"), make([]byte, bytes), command.PutOp{})
-		part := partition.Part{Partition: files.Partitions.Partitions()[number], Entry: entry}
-		check(t, files.Partitions.Writer.SubmitAndWait(t.Context(), part))
-	}
-	rounds := NewScheduler(files, SchedulerOptions{}).truncator()
-	resize(1, 4000)
-	_, err := rounds.writeAll(t.Context(), noProgress)
-	check(t, err)
-	resize(1, 1)
-	resize(0, 4000)
-	_, err = rounds.writeAll(t.Context(), func(float64) {
-		if files.Newest(partition.GroupID(0)) == 1 && files.Newest(partition.GroupID(1)) == 1 {
-			t.Error("a start would now load both large values")
-		}
-	})
-	check(t, err)
 }

@@ -66,8 +66,6 @@ type groupState struct {
 	publishing longlock.Mutex
 	// newest is the index of the newest snapshot on disk.
 	newest atomic.Uint64
-	// savedBytes is Store.dataBytes at the time of that snapshot.
-	savedBytes atomic.Int64
 	// lackedMemory is set if the last snapshot was cancelled for lack of memory. Guarded by writing.
 	lackedMemory bool
 }
@@ -100,32 +98,7 @@ func (s *Store) Begin(log *wal.Log, r *recorder.Recorder, replayed int64) {
 func (s *Store) Newest(group uint32) uint64 { return s.groups[group].newest.Load() }
 
 // SetNewest records the index of the snapshot that recovery has loaded; 0: none.
-func (s *Store) SetNewest(group uint32, index uint64) {
-	s.groups[group].newest.Store(index)
-	s.groups[group].savedBytes.Store(s.dataBytes(group))
-}
-
-// dataBytes returns the size of a partition's data, if the node is in a container. Otherwise it returns 0.
-func (s *Store) dataBytes(group uint32) int64 {
-	if group == 0 || !s.Memory.Budget().Limited() || !s.Partitions.OfGroup(group).IsOpen() {
-		return 0
-	}
-	return s.Partitions.OfGroup(group).Table.Stats().Data
-}
-
-// shrunkFirst orders the groups of a round. A start loads the newest snapshots of all partitions together. After an
-// interrupted round, the new snapshot of a grown partition might not fit beside the old one of an emptied partition.
-func (s *Store) shrunkFirst(groups []uint32) []uint32 {
-	var first, last []uint32
-	for _, group := range groups {
-		if s.dataBytes(group) <= s.groups[group].savedBytes.Load() {
-			first = append(first, group)
-		} else {
-			last = append(last, group)
-		}
-	}
-	return append(first, last...)
-}
+func (s *Store) SetNewest(group uint32, index uint64) { s.groups[group].newest.Store(index) }
 
 // lowPriority returns the options for a write that leaves most of the disk and of a CPU to clients.
 func (s *Store) lowPriority() snapshot.WriteOptions {
@@ -164,7 +137,6 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return 0, nil
 	}
 	defer view.Close()
-	bytes := s.dataBytes(m.Group)
 	clientsWait := p.Mode() == partition.ModeForming
 	if !clientsWait {
 		view.AllowCancel() // the disk may hang before the first entry is read
@@ -195,7 +167,6 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return 0, err
 	}
 	state.newest.Store(m.Index)
-	state.savedBytes.Store(bytes)
 	return info.Bytes, s.prune(m.Group, s.Keep)
 }
 

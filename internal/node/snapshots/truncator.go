@@ -27,7 +27,6 @@ type truncatedLog interface {
 type truncatedFiles interface {
 	withSnapshots(func([]snapshot.Info) error) error
 	saveLowWatermarks(map[uint32]uint64) error
-	shrunkFirst(groups []uint32) []uint32
 }
 
 // truncatedGroups are the groups that share the log. Type localGroups implements and documents the methods.
@@ -74,7 +73,7 @@ func (t *truncator) round(ctx context.Context, progress func(float64)) (bytes in
 
 // writeAll writes a snapshot of each group that has changed since its last one.
 func (t *truncator) writeAll(ctx context.Context, progress func(float64)) (bytes int64, err error) {
-	groups := t.files.shrunkFirst(t.groups.list())
+	groups := t.groups.list()
 	for i, group := range groups {
 		size, err := t.groups.writeSnapshot(ctx, group)
 		if err != nil {

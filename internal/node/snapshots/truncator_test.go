@@ -43,7 +43,6 @@ func (w *fakeNode) appendEmpty(_ context.Context, group uint32) (int64, error) {
 }
 func (w *fakeNode) recordStates(context.Context) (uint64, error) { return 77, w.record("record") }
 
-func (w *fakeNode) shrunkFirst(groups []uint32) []uint32 { return groups }
 func (w *fakeNode) withSnapshots(f func([]snapshot.Info) error) error {
 	w.record("(")
 	defer w.record(")")

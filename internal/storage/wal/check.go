@@ -53,7 +53,7 @@ func (w *walk) report() Report {
 // lost them unless an operator recovers them from these files. A dry run changes nothing. An intact log is
 // left alone.
 func Repair(fs vfs.FS, dir string, dryRun bool) (Report, error) {
-	w, err := walkLog(fs, dir, func(Record) error { return nil })
+	w, err := walkLog(fs, dir, nil, func(Record) error { return nil })
 	if err != nil {
 		return Report{}, err
 	}

@@ -41,7 +41,7 @@ func FuzzSegment(f *testing.F) {
 
 		before := allocated()
 		payload := 0
-		_, err = walkLog(m, testDir, func(r Record) error { payload += len(r.Payload); return nil })
+		_, err = walkLog(m, testDir, nil, func(r Record) error { payload += len(r.Payload); return nil })
 		if err != nil {
 			t.Fatal(err)
 		}

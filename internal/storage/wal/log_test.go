@@ -132,7 +132,7 @@ func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 				}
 				wg.Wait()
 				// The process ends here, the operating system does not: Mem's live contents.
-				w, err := walkLog(m, testDir, func(Record) error { return nil })
+				w, err := walkLog(m, testDir, nil, func(Record) error { return nil })
 				if err != nil {
 					t.Fatalf("walkLog() failed: %v", err)
 				}

@@ -66,6 +66,9 @@ type Options struct {
 	// log calls both, possibly before Open has returned; they must not wait for the log. May be nil.
 	SpareBytes func(appended int64) int64
 	OnNoSpace  func()
+	// ReserveMemory is called before Open allocates a buffer for a large batch of records. If it returns an
+	// error, Open fails. May be nil.
+	ReserveMemory func(bytes int64) error
 	// FreeDiskSpace is called when a new segment needs so many more free bytes. It may delete files of
 	// less importance before it returns. It runs like OnNoSpace. May be nil.
 	FreeDiskSpace func(bytes int64)

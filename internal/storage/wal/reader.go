@@ -16,6 +16,8 @@ type reader struct {
 	buf  []byte // window; kept across segments
 	base int64  // offset of buf[0]
 	n    int    // bytes in the window
+
+	reserve func(bytes int64) error // see Options.ReserveMemory
 }
 
 const readerWindow = 1 << 20
@@ -52,10 +54,18 @@ func (r *reader) fill(keep, end int64) error {
 	if keep >= r.base && keep < r.base+int64(r.n) {
 		held = copy(r.buf, r.buf[keep-r.base:r.n])
 	}
-	if need := end - keep; need > int64(len(r.buf)) {
-		grown := make([]byte, min(max(need, 2*int64(len(r.buf))), max(need, r.size-keep)))
-		copy(grown, r.buf[:held])
-		r.buf = grown
+	need := end - keep
+	oversized := len(r.buf) > 4*readerWindow && need <= readerWindow // the data may need that memory later
+	if need > int64(len(r.buf)) || oversized {
+		size := max(need, min(need+need/4, r.size-keep), readerWindow)
+		if r.reserve != nil {
+			if err := r.reserve(size); err != nil {
+				return err
+			}
+		}
+		resized := make([]byte, size)
+		copy(resized, r.buf[:held])
+		r.buf = resized
 	}
 	r.base = keep
 	want := min(int64(len(r.buf)), r.size-keep)

@@ -17,7 +17,7 @@ func (l *Log) load(replay func(Record) error) error {
 	if err := vfs.MkdirAllSync(o.FS, o.Dir); err != nil {
 		return fmt.Errorf("make log directory: %w", err)
 	}
-	w, err := walkLog(o.FS, o.Dir, replay)
+	w, err := walkLog(o.FS, o.Dir, o.ReserveMemory, replay)
 	if err != nil {
 		return err
 	}

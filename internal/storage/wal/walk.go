@@ -48,8 +48,8 @@ type found struct {
 
 // walkLog reads the log in dir and calls visit with each record in order. The error comes from visit, from
 // an unreadable disk, or from an unknown version. Damage is not an error here.
-func walkLog(fs vfs.FS, dir string, visit func(Record) error) (*walk, error) {
-	w := &walk{fs: fs, dir: dir, next: 1}
+func walkLog(fs vfs.FS, dir string, reserve func(bytes int64) error, visit func(Record) error) (*walk, error) {
+	w := &walk{fs: fs, dir: dir, next: 1, r: reader{reserve: reserve}}
 	numbers, err := w.list()
 	if err != nil {
 		return nil, err

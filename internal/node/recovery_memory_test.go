@@ -1,0 +1,190 @@
+//go:build integration || long
+
+package node
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// budgetWith returns a budget in which other consumers leave the tables this many bytes.
+func budgetWith(bytes int64) *footprint.Budget {
+	budget := footprint.NewBudget(128 << 20)
+	budget.AddTables(budget.Size() - bytes)
+	return budget
+}
+
+// A backlog is a list of backlogBytes. With two partitions, these keys are in partitions 0 and 1.
+const (
+	firstBacklog, secondBacklog = "b", "a"
+	backlogBytes                = 12 << 20
+	jobBytes                    = 6 << 10
+)
+
+// call returns the entry for a command.
+func call(words ...string) []byte {
+	var args [][]byte
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	return command.AppendCall(command.Begin(nil), args)
+}
+
+// pushBacklog passes the entries that create a backlog to submit.
+func pushBacklog(key string, submit func(key string, entry []byte)) {
+	for range backlogBytes / jobBytes {
+		submit(key, call("RPUSH", key, strings.Repeat("x", jobBytes)))
+	}
+}
+
+// submitTo returns a function that writes an entry at a standalone node.
+func submitTo(t *testing.T, n *Node) func(key string, entry []byte) {
+	return func(key string, entry []byte) {
+		number := n.set.Partition([]byte(key)).Number
+		if err := write(t, n, &mutation{ops: map[int][]byte{number: entry}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
+	// In each history, the second backlog takes the place of the first. It is stored in a different way each time.
+	histories := map[string]func(c *testCluster, follower int, pushSecond func()){
+		"in the log": func(_ *testCluster, _ int, pushSecond func()) { pushSecond() },
+		"in the first snapshot of a round": func(c *testCluster, follower int, pushSecond func()) {
+			pushSecond()
+			c.awaitData(follower, 1, backlogBytes)
+			n := c.nodes[follower]
+			if _, err := n.files.Write(c.t.Context(), n.set.Partitions()[1]); err != nil {
+				c.t.Fatal(err)
+			}
+		},
+		"in a received snapshot": func(c *testCluster, follower int, pushSecond func()) {
+			c.stop(follower)
+			pushSecond()
+			for i, n := range c.nodes {
+				if n != nil { // after a restart, only the snapshot has the entries
+					snapshotNow(c.t, n)
+					c.stop(i)
+					c.start(i)
+				}
+			}
+			c.start(follower)
+			suite.Eventually(c.t, "the snapshot is installed", func() bool {
+				return c.nodes[follower].files.Newest(partition.GroupID(1)) > 100
+			})
+		},
+	}
+	for name, history := range histories {
+		for _, savesFirst := range []bool{false, true} {
+			bubble.Run(t, fmt.Sprintf("%s, first saved %v", name, savesFirst), func(t *testing.T) {
+				c := &testCluster{t: t, partitions: 2}
+				for range 3 {
+					c.add(wal.Always)
+				}
+				c.settled(3)
+				follower := (slices.Index(c.nodes, c.leader(1)) + 1) % 3
+				pushBacklog(firstBacklog, c.submit)
+				c.awaitData(follower, 0, backlogBytes)
+				if savesFirst {
+					snapshotNow(t, c.nodes[follower])
+				}
+				c.submit(firstBacklog, call("DEL", firstBacklog))
+				c.awaitData(follower, 0, 0)
+				history(c, follower, func() { pushBacklog(secondBacklog, c.submit) })
+				c.awaitData(follower, 1, backlogBytes)
+
+				c.stop(follower)
+				c.opts[follower].Budget = budgetWith(backlogBytes * 7 / 4)
+				c.start(follower)
+				c.awaitData(follower, 0, 0)
+				c.awaitData(follower, 1, backlogBytes)
+			})
+		}
+	}
+}
+
+// awaitData waits until a partition on node i holds a full backlog, or none if bytes is 0.
+func (c *testCluster) awaitData(i, number int, bytes int64) {
+	c.t.Helper()
+	suite.Eventually(c.t, fmt.Sprintf("partition %d has %d bytes", number, bytes), func() bool {
+		p := c.nodes[i].set.Partitions()[number]
+		data := p.Table.Stats().Data
+		current := p.State().Index == c.leader(number).set.Partitions()[number].State().Index
+		return current && data >= bytes && data < bytes+backlogBytes/4
+	})
+}
+
+// lengths returns the length of each list.
+func lengths(n *Node) map[string]int {
+	all := map[string]int{}
+	visit(n, func(e *store.Entry) {
+		var c store.Collection
+		c.View(e)
+		all[string(e.Key)] = c.Len()
+	})
+	return all
+}
+
+func TestRecovery_NamesTheMemoryThatItLacks(t *testing.T) {
+	for _, saved := range [][]string{nil, {firstBacklog}, {firstBacklog, secondBacklog}} {
+		bubble.Run(t, fmt.Sprint("snapshots of ", saved), func(t *testing.T) {
+			o := smallOptions(vfs.NewMem(), wal.Never)
+			o.Partitions = 2
+			o.LogSegmentBytes = 1 << 20
+			o.History = time.Hour
+			o.HistoryDiskPercent = 50
+			n := open(t, o)
+			for _, key := range []string{firstBacklog, secondBacklog} {
+				pushBacklog(key, submitTo(t, n))
+				if slices.Contains(saved, key) {
+					snapshotNow(t, n)
+				}
+			}
+			data := n.set.Memory.Data()
+			want := lengths(n)
+			closeNode(t, n)
+
+			o.Budget = budgetWith(backlogBytes / 2)
+			n, err := Open(o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = n.Load(t.Context())
+			if n.set.Partitions()[0].Track() != nil {
+				t.Error("the change log records the results of the dry run")
+			}
+			closeNode(t, n)
+			if !errors.Is(err, ErrDataDoesNotFit) {
+				t.Fatalf("Load() = %v, want ErrDataDoesNotFit", err)
+			}
+			named, _ := strconv.ParseInt(regexp.MustCompile(`\d+`).FindString(err.Error()), 10, 64)
+			if exact := data*3/2>>20 + 96; named < exact-1 || named > exact+2 {
+				t.Errorf("Load() = %v, want about %d MiB", err, exact)
+			}
+
+			o.Budget = footprint.NewBudget(named << 20)
+			n = open(t, o)
+			defer closeNode(t, n)
+			if got := lengths(n); !maps.Equal(got, want) {
+				t.Errorf("the lists have the lengths %v, want %v", got, want)
+			}
+		})
+	}
+}
