@@ -30,6 +30,8 @@ type event struct {
 var events = []event{
 	{"snapshot", (*row).snapshot, false},
 	{"backup", (*row).slowBackup, false},
+	{"deletions", (*row).scatteredDeletions, false},
+	{"expiry", (*row).massExpiry, false},
 	{"restart", (*row).restart, false},
 	{"follower", (*row).pauseFollower, true},
 	{"scripts", (*row).largeScripts, false},

@@ -7,7 +7,12 @@
 //
 //	make test-memory RUN=256MiB/three/hashes/split
 //
-// The rows size/split-stuck and size/split-crash have only one event each.
+// The rows size/split-stuck and size/split-crash have only one event each. So do size/catch-up-crash, and these rows,
+// which end in /one or /three:
+//
+//	size/huge-TYPE          a few very large collections
+//	size/burst-jobs         200 workers pop a large job each; no job may be lost
+//	size/burst-batches      the same with many small jobs
 package memory
 
 import (
@@ -75,6 +80,23 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 					startRow(t, mebibytes*mib, 3, cache).run(t, e)
 				})
 			}
+			onEmptyNodes := func(name string, run func(*row, *testing.T)) {
+				for i, label := range []string{"one", "three"} {
+					t.Run(name+"/"+label, func(t *testing.T) {
+						rows++
+						run(startRow(t, mebibytes*mib, 1+2*i, dataType{}), t)
+					})
+				}
+			}
+			for _, h := range hugeTypes {
+				onEmptyNodes("huge-"+h.name, func(r *row, t *testing.T) { r.hugeCollections(t, h) })
+			}
+			onEmptyNodes("burst-jobs", func(r *row, t *testing.T) { r.burst(t, 1) })
+			onEmptyNodes("burst-batches", func(r *row, t *testing.T) { r.burst(t, 100) })
+			t.Run("catch-up-crash", func(t *testing.T) {
+				rows++
+				startRow(t, mebibytes*mib, 3, dataType{}, "--partitions", "2").crashAfterCatchUp(t)
+			})
 		})
 	}
 	t.Run("backlog", func(t *testing.T) {
@@ -95,8 +117,8 @@ type row struct {
 	writers  []*writer
 }
 
-func startRow(t *testing.T, bytes, nodes int, d dataType) *row {
-	args := strings.Fields(*settings)
+func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row {
+	args := append(strings.Fields(*settings), flags...)
 	if d.evicts() {
 		args = append(args, "--eviction", "allkeys-lru")
 	}

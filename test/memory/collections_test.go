@@ -1,0 +1,155 @@
+//go:build linux && memory
+
+package memory
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// hugeType describes very large collections. Its commands have the placeholders of dataType.
+type hugeType struct {
+	name, add, remove, length string
+}
+
+var hugeTypes = []hugeType{
+	{"hashes", "HSET K N V", "HDEL K N", "HLEN K"},
+	{"lists", "RPUSH K V", "LPOP K", "LLEN K"},
+	{"sets", "SADD K V", "SREM K V", "SCARD K"},
+	{"zsets", "ZADD K N V", "ZREM K V", "ZCARD K"},
+	{"streams", "XADD K N job V", "XDEL K N", "XLEN K"},
+}
+
+// hugeKeys is the number of collections that fill a node. They grow side by side, so their memory is interleaved.
+const hugeKeys = 3
+
+// hugeCollections fills the nodes with a few collections, and then downloads, deletes, thins out and reloads them.
+func (r *row) hugeCollections(t *testing.T, h hugeType) {
+	defer r.logPeak(t)()
+	c := r.dial(t)
+	w := &writer{dataType: dataType{bytes: 1500}}
+	var added [hugeKeys][]int
+	for first := 1; !r.nearlyFull(c); first += 100 {
+		var commands [][]string
+		for i := range 100 * hugeKeys {
+			commands = append(commands, w.expand(h.add, i%hugeKeys, first+i/hugeKeys))
+		}
+		for i, reply := range c.Pipeline(commands) {
+			if resptest.Lost(reply) || reply[0] == '-' {
+				t.Fatalf("%.40q returned %q", commands[i], reply)
+			}
+			added[i%hugeKeys] = append(added[i%hugeKeys], first+i/hugeKeys)
+		}
+	}
+	if keys := r.download(t); keys != hugeKeys {
+		t.Errorf("the RDB file has %d keys, want %d", keys, hugeKeys)
+	}
+
+	c.Want(1, w.expand("DEL K", 0, 0))
+	r.awaitCompaction(t)
+	for key := 1; key < hugeKeys; key++ {
+		for i := 0; i < len(added[key]); i += 300 {
+			c.Pipelined(func(p *resptest.Pipeline) {
+				for j := i; j < min(i+300, len(added[key])); j += 3 {
+					p.Want(resptest.Any, w.expand(h.remove, key, added[key][j]))
+				}
+			})
+		}
+	}
+	r.awaitCompaction(t)
+	r.restart(t)
+	for key := 1; key < hugeKeys; key++ {
+		r.dial(t).Want(len(added[key])*2/3, w.expand(h.length, key, 0))
+	}
+}
+
+// nearlyFull reports whether the data has reached 95% of its limit.
+func (r *row) nearlyFull(c *resptest.Client) bool {
+	info := memoryInfo(c)
+	return info["used_memory"] >= info["maxmemory"]/100*95
+}
+
+// download does what redis-cli --rdb does, and returns the number of keys in the file.
+func (r *row) download(t *testing.T) (keys int) {
+	c := r.dial(t)
+	c.Timeout = *stepTimeout
+	c.Want("+OK", "REPLCONF capa eof rdb-only 1")
+	c.Send("SYNC")
+	stream, err := io.ReadAll(c)
+	must(t, err)
+	header, file, _ := strings.Cut(string(stream), "\r\n")
+	file, complete := strings.CutSuffix(file, strings.TrimPrefix(header, "$EOF:"))
+	if !complete {
+		t.Fatalf("SYNC returned %.100q and %d more bytes, want a complete file", header, len(file))
+	}
+	reader, err := rdb.NewReader(strings.NewReader(file))
+	must(t, err)
+	for reader.Next() {
+		keys++
+	}
+	must(t, reader.Err())
+	return keys
+}
+
+// awaitCompaction waits until every node has returned most of its free memory to the system.
+func (r *row) awaitCompaction(t *testing.T) {
+	r.settle(t)
+	for _, n := range r.Nodes() {
+		c := resptest.Dial(t, n.Addr)
+		must(t, clustertest.Poll(within(t), func() error {
+			info := memoryInfo(c)
+			if len(info) == 0 {
+				t.Fatalf("%v does not reply", n)
+			}
+			if free := info["resident_free"]; free > r.bytes/16 {
+				return fmt.Errorf("the tables of %v have %d free bytes", n, free)
+			}
+			return nil
+		}))
+	}
+}
+
+// scatteredDeletions deletes every fourth key, which leaves free blocks everywhere.
+func (r *row) scatteredDeletions(t *testing.T) { r.removeAQuarter(t, "DEL K") }
+
+// massExpiry lets every fourth key expire at the same moment.
+func (r *row) massExpiry(t *testing.T) {
+	now, err := strconv.Atoi(resptest.Strings(r.dial(t).Do("TIME"))[0])
+	must(t, err)
+	r.removeAQuarter(t, fmt.Sprint("EXPIREAT K ", now+5))
+}
+
+// removeAQuarter applies a command to every fourth key of a full node, and waits until their memory is free.
+func (r *row) removeAQuarter(t *testing.T, command string) {
+	must(t, r.startWriters(within(t), t, r.bytes, false)())
+	c := r.dial(t)
+	before := memoryInfo(c)["used_memory"]
+	for _, w := range r.writers {
+		var kept []int
+		c.Pipelined(func(p *resptest.Pipeline) {
+			for i, key := range w.acknowledged {
+				if i%4 == 0 {
+					p.Want(resptest.AnyInt, w.expand(command, key, 0))
+				} else {
+					kept = append(kept, key)
+				}
+			}
+		})
+		w.acknowledged = kept
+	}
+	must(t, clustertest.Poll(within(t), func() error {
+		if used := memoryInfo(c)["used_memory"]; used > before/8*7 {
+			return fmt.Errorf("the data still has %d of %d bytes", used, before)
+		}
+		return nil
+	}))
+	r.awaitCompaction(t)
+	must(t, r.startWriters(within(t), t, r.bytes, false)())
+}

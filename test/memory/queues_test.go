@@ -1,0 +1,142 @@
+//go:build linux && memory
+
+package memory
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// queue is a list of numbered jobs. It checks conservation: each job that has left the list has reached exactly one
+// client, unless the test has broken that client's connection.
+type queue struct {
+	key      string
+	jobBytes int
+	pushed   int
+
+	mu        sync.Mutex
+	delivered map[int]int // by job; guarded by mu
+	forfeited int         // the most jobs that broken connections may have taken
+}
+
+const jobDigits = 8
+
+// fillQueue pushes jobs until the nodes are nearly full.
+func (r *row) fillQueue(t *testing.T, key string, jobBytes int) *queue {
+	q := &queue{key: key, jobBytes: jobBytes, delivered: map[int]int{}}
+	for c := r.dial(t); !r.nearlyFull(c); {
+		var jobs []string
+		for range max(mib/2/jobBytes, 1) {
+			jobs = append(jobs, fmt.Sprintf("%0*d%s", jobDigits, q.pushed, noise[q.pushed*401%mib:][:jobBytes]))
+			q.pushed++
+		}
+		c.Want(q.pushed, "RPUSH", key, jobs)
+	}
+	return q
+}
+
+// record notes the jobs in a reply, and returns their number.
+func (q *queue) record(reply string) (jobs int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if resptest.Lost(reply) {
+		return 0
+	}
+	for _, text := range resptest.Strings(reply) {
+		if len(text) == jobDigits+q.jobBytes {
+			number, _ := strconv.Atoi(text[:jobDigits])
+			q.delivered[number]++
+			jobs++
+		}
+	}
+	return jobs
+}
+
+// drain pops the remaining jobs, and checks conservation.
+func (q *queue) drain(t *testing.T, c *resptest.Client) {
+	for q.record(c.Do("LPOP", q.key, max(mib/q.jobBytes, 1))) > 0 {
+	}
+	c.Want(0, "LLEN", q.key)
+	if lost := q.pushed - len(q.delivered); lost > q.forfeited {
+		t.Errorf("%d of %d jobs have reached no client, want at most %d", lost, q.pushed, q.forfeited)
+	}
+	for job, times := range q.delivered {
+		if times > 1 {
+			t.Errorf("job %d was delivered %d times", job, times)
+		}
+	}
+}
+
+// burst lets 200 workers pop 300 kB each at the same moment, in this many jobs. Five of them disconnect instead of
+// reading their replies.
+func (r *row) burst(t *testing.T, jobsPerWorker int) {
+	const workers, broken, replyBytes = 200, 5, 300_000
+	defer r.logPeak(t)()
+	q := r.fillQueue(t, "jobs", replyBytes/jobsPerWorker)
+	q.forfeited = broken * jobsPerWorker
+	clients := make([]*resptest.Client, workers)
+	for i := range clients {
+		clients[i] = resptest.Dial(t, r.addr, "PING")
+		clients[i].Timeout = *stepTimeout
+	}
+	must(t, r.Node(1).Pause()) // so that the server finds all commands together
+	for _, c := range clients {
+		c.Send("BLMPOP 0 1", q.key, "RIGHT", "COUNT", jobsPerWorker)
+	}
+	must(t, r.Node(1).Resume())
+	var running sync.WaitGroup
+	for i, c := range clients {
+		if i < broken {
+			c.Close()
+		} else {
+			running.Go(func() { q.record(c.Receive()) })
+		}
+	}
+	running.Wait()
+	q.drain(t, r.dial(t))
+}
+
+// crashAfterCatchUp kills a follower as soon as it has received a snapshot. Its files then have two queues in
+// different partitions, each of which fills the node.
+func (r *row) crashAfterCatchUp(t *testing.T) {
+	const first, second, secondGroup = "b", "a", 2 // slots 3300 and 15495
+	defer r.logPeak(t)()
+	r.fillQueue(t, first, 20_000)
+	r.settle(t)
+	follower := r.Node(3)
+	resptest.Dial(t, follower.Addr).Want("+OK", "SAVE")
+	r.dial(t).Want(1, "DEL", first)
+	for _, n := range r.Nodes() {
+		c := resptest.Dial(t, n.Addr)
+		must(t, clustertest.Poll(within(t), func() error {
+			if used := memoryInfo(c)["resident_data"]; used > r.bytes/16 {
+				return fmt.Errorf("%v still has %d bytes", n, used)
+			}
+			return nil
+		}))
+	}
+	must(t, follower.Terminate(within(t)))
+	q := r.fillQueue(t, second, 20_000)
+
+	must(t, follower.Launch())
+	must(t, clustertest.Poll(within(t), func() error {
+		files, err := snapshot.ListGroup(vfs.OS(), filepath.Join(follower.DataDir, "snapshots"), secondGroup)
+		if err == nil && (len(files) == 0 || files[0].Bytes < int64(r.bytes/8)) {
+			return errors.New("the follower has not received the second queue")
+		}
+		return err
+	}))
+	follower.Kill()
+	must(t, follower.Launch())
+	r.settle(t)
+	q.drain(t, resptest.Dial(t, follower.Addr))
+}
