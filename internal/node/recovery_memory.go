@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -23,18 +24,19 @@ import (
 //  3. It concludes that the data does not fit. To find out how much memory is needed, it continues as a dry run,
 //     which discards all data whenever memory is full and adds up the discarded bytes.
 //
-// The methods are safe for concurrent use. The lock order is largeValue, mu, and then the partitions.
+// The methods are safe for concurrent use. The lock order is largeValue, freeing, mu, and then the partitions.
 type recoveryMemory struct {
 	set    *partition.Set
 	budget *footprint.Budget // nil: there is always free memory
 
-	largeValue sync.Mutex // held while a large value is read from a snapshot
+	largeValue longlock.Mutex // held while a large value is read from a snapshot
+	freeing    longlock.Mutex // held while reserve frees memory
 
 	mu        sync.RWMutex // held for reading while entries of a snapshot are stored
 	tables    []tableState // by partition; guarded by mu, like all below
 	dryRun    bool
 	discarded int64 // bytes
-	largest   int64 // the largest reservation in bytes that needed free memory
+	largest   int64 // the largest reservation that has failed, in bytes
 }
 
 // tableState describes how a partition's table relates to its snapshot.
@@ -112,29 +114,43 @@ func (m *recoveryMemory) reserve(bytes int64) error {
 	if !m.lacks(bytes) {
 		return nil
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.largest = max(m.largest, bytes)
+	m.freeing.Lock()
+	defer m.freeing.Unlock()
 	wanted := bytes + m.budget.Headroom()/16 // a little more, so that the next call does not start over
-	if m.lacks(wanted) {
-		m.set.CompactReplayed()
+	if m.free(wanted) {
+		return nil
 	}
-	if m.lacks(wanted) {
-		m.unload()
+	m.discard(bytes)
+	if m.free(wanted) {
+		return nil
 	}
-	if m.lacksWithoutGarbage(wanted) {
-		m.dryRun = true
-		m.discarded += m.set.Memory.Data()
-		m.set.DiscardReplayed()
-	}
-	if m.lacksWithoutGarbage(wanted) {
-		return m.shortage("at least")
-	}
-	return nil
+	return m.shortage("at least")
 }
 
-// unload empties the tables that can be loaded again.
-func (m *recoveryMemory) unload() {
+// free tries to make this many bytes available without losing data, and reports whether it has succeeded.
+func (m *recoveryMemory) free(bytes int64) bool {
+	// The budget counts Go's garbage until its next sample, which can be late on a busy machine.
+	const refreshes = 5
+	for range refreshes {
+		if m.shrink(bytes) {
+			return true
+		}
+		m.budget.Refresh()
+	}
+	return m.shrink(bytes)
+}
+
+// shrink compacts the tables, and if necessary empties those that can be loaded again. It reports whether this many
+// bytes are available afterwards.
+func (m *recoveryMemory) shrink(bytes int64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lacks(bytes) {
+		m.set.CompactReplayed()
+	}
+	if !m.lacks(bytes) {
+		return true
+	}
 	for number, p := range m.set.Partitions() {
 		if m.tables[number] == reloadable {
 			m.tables[number] = unloaded
@@ -142,31 +158,31 @@ func (m *recoveryMemory) unload() {
 			p.Table.FreeGarbage()
 		}
 	}
+	return !m.lacks(bytes)
 }
 
-// lacksWithoutGarbage is like lacks, but first collects Go's garbage if that could change the result.
-func (m *recoveryMemory) lacksWithoutGarbage(bytes int64) bool {
-	const attempts = 5 // on a busy machine, the budget may take its next sample late
-	for i := 0; i < attempts && m.lacks(bytes); i++ {
-		m.budget.Refresh()
-	}
-	return m.lacks(bytes)
+// discard starts or continues the dry run, because a reservation of this many bytes has failed.
+func (m *recoveryMemory) discard(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.dryRun = true
+	m.largest = max(m.largest, bytes)
+	m.discarded += m.set.Memory.Data()
+	m.set.DiscardReplayed()
 }
 
 // err returns nil unless recovery has become a dry run.
-func (m *recoveryMemory) err() error {
+func (m *recoveryMemory) err() error { return m.shortage("about") }
+
+// shortage is err with a word that describes the precision of the estimate. It names a container in which the data
+// stays below the default memory-limit, also in a cluster.
+func (m *recoveryMemory) shortage(precision string) error {
+	const mib, fixedBytes = 1 << 20, 96 << 20
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.dryRun {
 		return nil
 	}
-	return m.shortage("about")
-}
-
-// shortage returns an error with the size of a container in which the data stays below the default memory-limit, also
-// in a cluster. The caller holds mu.
-func (m *recoveryMemory) shortage(precision string) error {
-	const mib, fixedBytes = 1 << 20, 96 << 20
 	data := m.discarded + m.set.Memory.Data()
 	needed := data + data/2 + m.largest + fixedBytes
 	return fmt.Errorf("%w: this node needs %s %d MiB; give it more memory and start it again (no data is lost)",

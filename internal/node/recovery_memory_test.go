@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -37,19 +36,11 @@ const (
 	jobBytes                    = 6 << 10
 )
 
-// call returns the entry for a command.
-func call(words ...string) []byte {
-	var args [][]byte
-	for _, word := range words {
-		args = append(args, []byte(word))
-	}
-	return command.AppendCall(command.Begin(nil), args)
-}
-
 // pushBacklog passes the entries that create a backlog to submit.
 func pushBacklog(key string, submit func(key string, entry []byte)) {
+	push := [][]byte{[]byte("RPUSH"), []byte(key), make([]byte, jobBytes)}
 	for range backlogBytes / jobBytes {
-		submit(key, call("RPUSH", key, strings.Repeat("x", jobBytes)))
+		submit(key, command.AppendCall(command.Begin(nil), push))
 	}
 }
 
@@ -105,7 +96,7 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 				if savesFirst {
 					snapshotNow(t, c.nodes[follower])
 				}
-				c.submit(firstBacklog, call("DEL", firstBacklog))
+				c.submit(firstBacklog, command.AppendDelete(command.Begin(nil), []byte(firstBacklog), command.DeleteOp{}))
 				c.awaitData(follower, 0, 0)
 				history(c, follower, func() { pushBacklog(secondBacklog, c.submit) })
 				c.awaitData(follower, 1, backlogBytes)

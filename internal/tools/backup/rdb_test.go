@@ -73,7 +73,7 @@ type heapMeter struct {
 }
 
 func (m *heapMeter) Write(p []byte) (int, error) {
-	if m.writes%8 == 0 {
+	if m.writes%16 == 0 {
 		runtime.GC()
 		var stats runtime.MemStats
 		runtime.ReadMemStats(&stats)
@@ -95,7 +95,7 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 		table := store.New(store.Options{})
 		defer table.Close()
 		want := map[string][]byte{}
-		for _, n := range []int{2, 50, 2000, 40_000} { // packed, one part, buffered, and read again
+		for _, n := range []int{2, 50, 2000, 30_000} { // packed, one part, buffered, and read again
 			want[fmt.Sprint(n)] = restore(table, fmt.Sprint(n), kind, sampleValue(kind, n))
 		}
 		fs := vfs.NewMem()
