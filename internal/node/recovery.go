@@ -189,7 +189,7 @@ func (r *recovery) alone() bool {
 func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() error) (*wal.Log, error) {
 	const recordOverhead = 32 // the approximate size of a record without its payload
 	r.prepareGroups()
-	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, r.workers())
+	replayer := newReplayer(r.groups, r.set, r.sideloaded, r.workers())
 	replayer.useSnapshot = func(group uint32) error { return r.useSnapshot(ctx, group) }
 	for _, l := range r.loaded[1:] {
 		if l.Path != "" {

@@ -111,6 +111,30 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 	}
 }
 
+func TestRecovery_FollowsTheLogWhileSmallRecordsTakeMuchMemory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o := smallOptions(vfs.NewMem(), wal.Never)
+		o.Partitions = 2
+		n := open(t, o)
+		submit := submitTo(t, n)
+		for _, tag := range []string{firstBacklog, secondBacklog, firstBacklog, secondBacklog} {
+			var keys []string
+			for i := range backlogBytes >> 20 {
+				key := fmt.Sprintf("{%s}%d", tag, i)
+				grow := [][]byte{[]byte("SETRANGE"), []byte(key), []byte("1000000"), []byte("x")}
+				submit(key, command.AppendCall(command.Begin(nil), grow))
+				keys = append(keys, key)
+			}
+			for _, key := range keys {
+				submit(key, command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{}))
+			}
+		}
+		closeNode(t, n)
+		o.Budget = budgetWith(backlogBytes * 7 / 4)
+		closeNode(t, open(t, o))
+	})
+}
+
 // awaitData waits until a partition on node i holds a full backlog, or none if bytes is 0.
 func (c *testCluster) awaitData(i, number int, bytes int64) {
 	c.t.Helper()

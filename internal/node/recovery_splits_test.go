@@ -18,7 +18,7 @@ import (
 )
 
 func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
-	const keys = 6000 // a quarter of them must exceed replaySkewBytes
+	const keys = 6000 // a quarter of them must exceed replayDrainBytes
 	value := strings.Repeat("x", 6<<10)
 	// Each function splits partition 0, and stops node i.
 	crashes := map[string]func(c *testCluster, i int, want map[string]string){

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,17 +15,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // replayer applies log records on several goroutines. Each group belongs to one of them, so the order of
 // every group is kept.
+//
+// The workers must not drift far apart. Otherwise one partition could be filled while the deletion that freed
+// memory for it still waits in the batch of another. So all workers receive their batches together, and they
+// follow the order of the log whenever small records make the tables grow quickly, as SETRANGE can.
 type replayer struct {
 	groups  []*datadir.GroupRecovery // index: group number
 	workers []*replayWorker
 	passed  int // bytes of records since the last drainAll
 	wg      sync.WaitGroup
 	failed  atomic.Pointer[error]
+
+	memory   *store.Memory
+	numbered int64        // counts the records that were added to batches
+	waiting  atomic.Int32 // workers in awaitTurn
+	advanced *sync.Cond   // signals a change of replayWorker.next while workers are waiting
 
 	partitions []*partition.Partition
 	sideloads  *sideload.Replay
@@ -41,6 +52,7 @@ type replayer struct {
 type replayRecord struct {
 	wal.Record
 	joined []changelog.Member
+	number int64 // see replayer.numbered
 }
 
 // replayBatch is a series of records. Their payloads are copied into one buffer, because the log reuses its
@@ -48,27 +60,29 @@ type replayRecord struct {
 type replayBatch struct {
 	recs []replayRecord
 	buf  []byte
+	end  int64 // the records of later batches have at least this number
 }
 
 type replayWorker struct {
 	in, free chan *replayBatch
 	cur      *replayBatch   // collects the next records
 	pending  sync.WaitGroup // counts the batches that were sent and are not applied yet
+	next     atomic.Int64   // the worker has applied all its records with lower numbers
 }
 
 const (
 	replayBatchBytes = 256 << 10
 	replayBatches    = 4 // per worker
-	// replaySkewBytes limits how far the workers drift apart in the log. Otherwise one partition could be filled
-	// while the FLUSHDB that made room for it still waits in the batch of another.
-	replaySkewBytes = 8 << 20
+	// replayDrainBytes is the distance in the log between two calls of drainAll.
+	replayDrainBytes = 8 << 20
 )
 
 func newReplayer(
-	groups []*datadir.GroupRecovery, partitions []*partition.Partition, sideloaded *sideload.Files, workers int,
+	groups []*datadir.GroupRecovery, set *partition.Set, sideloaded *sideload.Files, workers int,
 ) *replayer {
 	r := &replayer{
-		groups: groups, partitions: partitions, sideloads: sideloaded.Replay(), unusedSnapshots: map[uint32]uint64{},
+		groups: groups, partitions: set.Partitions(), memory: set.Memory, sideloads: sideloaded.Replay(),
+		advanced: sync.NewCond(new(sync.Mutex)), unusedSnapshots: map[uint32]uint64{},
 	}
 	for range min(workers, len(groups)) {
 		w := &replayWorker{in: make(chan *replayBatch, replayBatches), free: make(chan *replayBatch, replayBatches)}
@@ -119,7 +133,7 @@ func (r *replayer) apply(rec *wal.Record, joined []changelog.Member, fetch func(
 }
 
 // pass passes a record to the worker of its group. A large record is applied directly from the log's buffer,
-// after the worker has finished its other records. Copies of several large values per worker could need
+// after the workers have finished the earlier records. Copies of several large values per worker could need
 // more memory than the data itself.
 func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	if err := r.err(); err != nil {
@@ -143,13 +157,13 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 		}
 	}
 	r.passed += len(rec.Payload)
-	if r.passed > replaySkewBytes {
+	if r.passed > replayDrainBytes {
 		r.drainAll()
 	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
 	ops := statemachine.Sideloads(rec)
 	if len(rec.Payload) > replayBatchBytes || ops != nil {
-		w.drain()
+		r.drainAll()
 		if err := r.err(); err != nil {
 			return err
 		}
@@ -159,13 +173,14 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 		return r.apply(rec, joined, nil)
 	}
 	if len(w.cur.buf)+len(rec.Payload) > replayBatchBytes {
-		w.send()
+		r.sendAll()
 	}
 	b := w.cur
 	start := len(b.buf)
 	b.buf = append(b.buf, rec.Payload...)
 	// If a later append moves the buffer, this payload keeps the old buffer.
-	copied := replayRecord{*rec, joined}
+	copied := replayRecord{*rec, joined, r.numbered}
+	r.numbered++
 	copied.Payload = b.buf[start:len(b.buf):len(b.buf)]
 	b.recs = append(b.recs, copied)
 	return nil
@@ -247,9 +262,7 @@ func (r *replayer) dropUnusedForks() {
 
 // drainAll waits until all workers have applied everything, and frees what splits have left behind.
 func (r *replayer) drainAll() {
-	for _, w := range r.workers {
-		w.send()
-	}
+	r.sendAll()
 	for _, w := range r.workers {
 		w.pending.Wait()
 	}
@@ -257,29 +270,57 @@ func (r *replayer) drainAll() {
 	r.dropUnusedForks()
 }
 
-// send passes the current batch to the worker, and waits for a free one.
-func (w *replayWorker) send() {
-	w.pending.Add(1)
-	w.in <- w.cur
-	w.cur = <-w.free
+// sendAll passes the current batches to the workers, and waits for free ones. It sends all batches first, because a
+// worker may be waiting for the records of another.
+func (r *replayer) sendAll() {
+	for _, w := range r.workers {
+		w.pending.Add(1)
+		w.cur.end = r.numbered
+		w.in <- w.cur
+	}
+	for _, w := range r.workers {
+		w.cur = <-w.free
+	}
 }
 
-// drain waits until the worker has applied everything.
-func (w *replayWorker) drain() {
-	w.send()
-	w.pending.Wait()
+// advance records that w has applied all its records below a number.
+func (r *replayer) advance(w *replayWorker, number int64) {
+	w.next.Store(number)
+	if r.waiting.Load() > 0 {
+		r.advanced.L.Lock()
+		defer r.advanced.L.Unlock()
+		r.advanced.Broadcast()
+	}
+}
+
+// awaitTurn waits until all records below a number are applied.
+func (r *replayer) awaitTurn(number int64) {
+	r.waiting.Add(1)
+	defer r.waiting.Add(-1)
+	r.advanced.L.Lock()
+	defer r.advanced.L.Unlock()
+	for slices.ContainsFunc(r.workers, func(w *replayWorker) bool { return w.next.Load() < number }) {
+		r.advanced.Wait()
+	}
 }
 
 func (r *replayer) run(w *replayWorker) {
+	budget := r.memory.Budget()
 	for b := range w.in {
+		unorderedUpTo := r.memory.Taken() + budget.Headroom()/32
 		for i := range b.recs {
 			if r.failed.Load() != nil {
 				break
+			}
+			r.advance(w, b.recs[i].number)
+			if r.memory.Taken() > unorderedUpTo || budget.Room() < 0 {
+				r.awaitTurn(b.recs[i].number)
 			}
 			if err := r.apply(&b.recs[i].Record, b.recs[i].joined, nil); err != nil {
 				r.failed.CompareAndSwap(nil, &err)
 			}
 		}
+		r.advance(w, b.end)
 		b.recs = b.recs[:0]
 		b.buf = b.buf[:0]
 		w.free <- b
@@ -289,8 +330,8 @@ func (r *replayer) run(w *replayWorker) {
 
 // finish applies the remaining records and returns the first error.
 func (r *replayer) finish() error {
+	r.sendAll()
 	for _, w := range r.workers {
-		w.send()
 		close(w.in)
 	}
 	r.wg.Wait()
