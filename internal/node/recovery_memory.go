@@ -101,9 +101,9 @@ func (m *recoveryMemory) reserveValue(bytes int64) (release func(), err error) {
 	return release, m.reserve(2 * bytes) // for the reader's buffer and for the table
 }
 
-// lacks reports whether the budget is too small for this many more bytes. A running node delays writes when only a
+// isShort reports whether the budget is too small for this many more bytes. A running node delays writes when only a
 // quarter of the headroom is free, so recovery can use more memory than that node did.
-func (m *recoveryMemory) lacks(bytes int64) bool {
+func (m *recoveryMemory) isShort(bytes int64) bool {
 	headroom := m.budget.Headroom()
 	return m.budget.Room()+headroom/4-bytes < headroom/16
 }
@@ -111,7 +111,7 @@ func (m *recoveryMemory) lacks(bytes int64) bool {
 // reserve frees memory if the budget is too small for this many more bytes. It returns an error only if even a dry
 // run cannot continue. The caller must not hold the lock of a partition.
 func (m *recoveryMemory) reserve(bytes int64) error {
-	if !m.lacks(bytes) {
+	if !m.isShort(bytes) {
 		return nil
 	}
 	m.freeing.Lock()
@@ -145,10 +145,10 @@ func (m *recoveryMemory) free(bytes int64) bool {
 func (m *recoveryMemory) shrink(bytes int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.lacks(bytes) {
+	if m.isShort(bytes) {
 		m.set.CompactReplayed()
 	}
-	if !m.lacks(bytes) {
+	if !m.isShort(bytes) {
 		return true
 	}
 	for number, p := range m.set.Partitions() {
@@ -158,7 +158,7 @@ func (m *recoveryMemory) shrink(bytes int64) bool {
 			p.Table.FreeGarbage()
 		}
 	}
-	return !m.lacks(bytes)
+	return !m.isShort(bytes)
 }
 
 // discard starts or continues the dry run, because a reservation of this many bytes has failed.

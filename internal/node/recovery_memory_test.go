@@ -44,6 +44,10 @@ func pushBacklog(key string, submit func(key string, entry []byte)) {
 	}
 }
 
+func deletion(key string) []byte {
+	return command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{})
+}
+
 // submitTo returns a function that writes an entry at a standalone node.
 func submitTo(t *testing.T, n *Node) func(key string, entry []byte) {
 	return func(key string, entry []byte) {
@@ -96,7 +100,7 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 				if savesFirst {
 					snapshotNow(t, c.nodes[follower])
 				}
-				c.submit(firstBacklog, command.AppendDelete(command.Begin(nil), []byte(firstBacklog), command.DeleteOp{}))
+				c.submit(firstBacklog, deletion(firstBacklog))
 				c.awaitData(follower, 0, 0)
 				history(c, follower, func() { pushBacklog(secondBacklog, c.submit) })
 				c.awaitData(follower, 1, backlogBytes)
@@ -126,7 +130,7 @@ func TestRecovery_FollowsTheLogWhileSmallRecordsTakeMuchMemory(t *testing.T) {
 				keys = append(keys, key)
 			}
 			for _, key := range keys {
-				submit(key, command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{}))
+				submit(key, deletion(key))
 			}
 		}
 		closeNode(t, n)
@@ -157,7 +161,7 @@ func lengths(n *Node) map[string]int {
 	return all
 }
 
-func TestRecovery_NamesTheMemoryThatItLacks(t *testing.T) {
+func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 	for _, saved := range [][]string{nil, {firstBacklog}, {firstBacklog, secondBacklog}} {
 		bubble.Run(t, fmt.Sprint("snapshots of ", saved), func(t *testing.T) {
 			o := smallOptions(vfs.NewMem(), wal.Never)

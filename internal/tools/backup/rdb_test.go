@@ -100,7 +100,8 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 		}
 		fs := vfs.NewMem()
 		view := table.NewView()
-		info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{Group: 1, Index: 1}, view, snapshot.WriteOptions{})
+		meta := snapshot.Meta{Group: 1, Index: 1}
+		info, err := snapshot.Write(t.Context(), fs, "/", meta, view, snapshot.WriteOptions{})
 		view.Close()
 		check(err)
 		convertTo := func(out io.Writer) {
