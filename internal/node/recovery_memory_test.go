@@ -60,18 +60,18 @@ func submitTo(t *testing.T, n *Node) func(key string, entry []byte) {
 
 func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 	// In each history, the second backlog takes the place of the first. It is stored in a different way each time.
-	histories := map[string]func(c *testCluster, follower int, pushSecond func()){
+	histories := map[string]func(c *testCluster, node int, pushSecond func()){
 		"in the log": func(_ *testCluster, _ int, pushSecond func()) { pushSecond() },
-		"in the first snapshot of a round": func(c *testCluster, follower int, pushSecond func()) {
+		"in the first snapshot of a round": func(c *testCluster, node int, pushSecond func()) {
 			pushSecond()
-			c.awaitData(follower, 1, backlogBytes)
-			n := c.nodes[follower]
+			c.awaitData(node, 1, backlogBytes)
+			n := c.nodes[node]
 			if _, err := n.files.Write(c.t.Context(), n.set.Partitions()[1]); err != nil {
 				c.t.Fatal(err)
 			}
 		},
-		"in a received snapshot": func(c *testCluster, follower int, pushSecond func()) {
-			c.stop(follower)
+		"in a received snapshot": func(c *testCluster, node int, pushSecond func()) {
+			c.stop(node)
 			pushSecond()
 			for i, n := range c.nodes {
 				if n != nil { // after a restart, only the snapshot has the entries
@@ -80,9 +80,9 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 					c.start(i)
 				}
 			}
-			c.start(follower)
+			c.start(node)
 			suite.Eventually(c.t, "the snapshot is installed", func() bool {
-				return c.nodes[follower].files.Newest(partition.GroupID(1)) > 100
+				return c.nodes[node].files.Newest(partition.GroupID(1)) > 100
 			})
 		},
 	}
@@ -94,22 +94,23 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 					c.add(wal.Always)
 				}
 				c.settled(3)
-				follower := (slices.Index(c.nodes, c.leader(1)) + 1) % 3
+				// The leader logs the deletion before it is committed, unlike a follower that lags.
+				node := slices.Index(c.nodes, c.leader(0))
 				pushBacklog(firstBacklog, c.submit)
-				c.awaitData(follower, 0, backlogBytes)
+				c.awaitData(node, 0, backlogBytes)
 				if savesFirst {
-					snapshotNow(t, c.nodes[follower])
+					snapshotNow(t, c.nodes[node])
 				}
 				c.submit(firstBacklog, deletion(firstBacklog))
-				c.awaitData(follower, 0, 0)
-				history(c, follower, func() { pushBacklog(secondBacklog, c.submit) })
-				c.awaitData(follower, 1, backlogBytes)
+				c.awaitData(node, 0, 0)
+				history(c, node, func() { pushBacklog(secondBacklog, c.submit) })
+				c.awaitData(node, 1, backlogBytes)
 
-				c.stop(follower)
-				c.opts[follower].Budget = budgetWith(backlogBytes * 7 / 4)
-				c.start(follower)
-				c.awaitData(follower, 0, 0)
-				c.awaitData(follower, 1, backlogBytes)
+				c.stop(node)
+				c.opts[node].Budget = budgetWith(backlogBytes * 7 / 4)
+				c.start(node)
+				c.awaitData(node, 0, 0)
+				c.awaitData(node, 1, backlogBytes)
 			})
 		}
 	}
