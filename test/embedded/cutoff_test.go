@@ -73,33 +73,61 @@ func wantReadyFor(t *testing.T, d time.Duration, states ...func() stats.State) {
 	}
 }
 
-// wantClientsToMoveOn checks that a server closes each kind of connection after cut, without an error reply.
+// wantClientsToMoveOn checks that a server closes each kind of connection after cut. It may omit replies only if
+// the client can safely resend its pipeline.
 func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	t.Helper()
-	clients := map[string]*resptest.Client{
+	silent := map[string]*resptest.Client{
 		"a subscriber": resptest.Dial(t, address, "SUBSCRIBE __keyevent@0__:expired"),
-		"EXEC":         resptest.Dial(t, address, "WATCH b", "MULTI", "SET b 2"),
+	}
+	type pipeline struct {
+		*resptest.Client
+		replies   int
+		hasEffect bool // certainly; otherwise that depends on whether a leader has received the write
+	}
+	answered := map[string]pipeline{"EXEC": {resptest.Dial(t, address, "WATCH b", "MULTI", "SET b 2"), 1, false}}
+	send := func(hasEffect bool, commands ...string) {
+		c := resptest.Dial(t, address)
+		c.SendAll(commands...)
+		answered[strings.Join(commands, "; ")] = pipeline{c, len(commands), hasEffect}
 	}
 	if address != routerAddr {
-		clients["a blocked client"] = resptest.Dial(t, address)
-		clients["a blocked client"].Send("BLPOP {b}jobs 0")
+		silent["a blocked client"] = resptest.Dial(t, address, "INCR {b}count")
+		silent["a blocked client"].Send("BLPOP {b}jobs 0")
+		send(true, "INCR {b}count", "BLPOP {b}jobs 0", "PING")
 	}
+	send(true, "INCR {b}count", "WAIT 5 0")
+	worker := resptest.Dial(t, address, "BRPOP jobs 0.1")
+	silent["an idle worker"] = worker
 	time.Sleep(time.Second)
 	cut()
 	start := time.Now()
-	clients["EXEC"].Send("EXEC")
-	for _, command := range []string{
-		"GET a", "GET b", "SET a 2", "SET b 2", "MSET a 2 b 2", "MGET a b", "BRPOP jobs 1", "DBSIZE", "SCAN 0",
-		`EVAL "return redis.call('incr', KEYS[1])" 1 b`, `SCRIPT LOAD "return 1"`, "PUBSUB NUMSUB news",
-	} {
+	answered["EXEC"].Send("EXEC")
+	worker.Send("BRPOP jobs 1")
+	for _, command := range []string{"GET a", "GET b", "MGET a b", "DBSIZE", "SCAN 0", "PUBSUB NUMSUB news"} {
 		c := resptest.Dial(t, address)
 		c.SendAll("PING", command, "NO-SUCH-COMMAND", "PING")
 		c.WantNext("+PONG")
-		clients[command] = c
+		silent[command] = c
 	}
-	for name, c := range clients {
+	for _, command := range []string{
+		"SET a 2", "MSET a 2 b 2", "BRPOP jobs 1", `EVAL "return redis.call('incr', KEYS[1])" 1 b`,
+	} {
+		send(false, command, "NO-SUCH-COMMAND", "PING")
+	}
+	send(true, "INCR b", "INCR b", "GET b", "PING")
+	for name, c := range silent {
 		if reply := c.Receive(); !resptest.Lost(reply) {
 			t.Errorf("%s gets %q, want the end of the connection", name, reply)
+		}
+	}
+	for name, c := range answered {
+		var replies []string
+		for reply := c.Receive(); !resptest.Lost(reply); reply = c.Receive() {
+			replies = append(replies, reply)
+		}
+		if len(replies) != c.replies && (c.hasEffect || len(replies) > 0) {
+			t.Errorf("%s gets %q before the end of the connection, want %d replies", name, replies, c.replies)
 		}
 	}
 	if took := time.Since(start); took > 12*time.Second {
@@ -110,10 +138,6 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	c.Want(resptest.NilArray, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
 	c.Want([]any{}, "SENTINEL MASTERS")
 	c.Want("-ERR No such master...", "SENTINEL MASTER mymaster")
-	start = time.Now()
-	if reply := c.Do("PUBLISH news lost"); !resptest.Lost(reply) || time.Since(start).Round(time.Second) != requestTimeout {
-		t.Errorf("PUBLISH = %q after %v, want a disconnect after the timeout", reply, time.Since(start))
-	}
 }
 
 func TestCutOff_NodeIsUnreadyAndMakesItsClientsMoveOn(t *testing.T) {
@@ -147,6 +171,37 @@ func TestCutOff_NodeIsUnreadyAndMakesItsClientsMoveOn(t *testing.T) {
 				m.setLinksOf(hostOf(sick), workingLink, workingLink)
 				m.awaitReady(sick)
 				idle.Want("+OK", "SET b 3")
+			})
+		})
+	}
+}
+
+func TestCutOff_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
+	for name, distanceFromLeader := range map[string]int{"leader": 0, "follower": 1} {
+		t.Run(name, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.form()
+				sick := (m.leaderOfB() + distanceFromLeader) % 3
+				resptest.Dial(t, addrOf(sick), "RPUSH {b}jobs 1", "LLEN {b}jobs")
+				time.Sleep(time.Second)
+				clients := map[string]*resptest.Client{}
+				for _, command := range []string{"INCR b", "BRPOP {b}jobs 1", "BRPOP {b}empty 1"} {
+					clients[command] = resptest.Dial(t, addrOf(sick), "GET b")
+				}
+				for i := range m.nodes {
+					if i != sick { // the connections stay open, so the node cannot know what has arrived
+						m.setLink(hostOf(sick), hostOf(i), simnet.Path{Cut: true})
+					}
+				}
+				for command, c := range clients {
+					c.Send(command)
+				}
+				for command, c := range clients {
+					if command != "BRPOP {b}empty 1" {
+						c.WantNext(resptest.Contains("may or may not have taken effect"))
+					}
+					c.WantClosed()
+				}
 			})
 		})
 	}
@@ -232,7 +287,8 @@ func TestHungDisk_LeaderAnswersInTimeAndBecomesUnready(t *testing.T) {
 					c.Want(i+1, "INCR b") // the one that meets the hang is repeated at the new leader
 					time.Sleep(time.Second)
 				}
-				c.Want("10", "GET b")
+				c.SendAll("GET b", "INCR b", "PUBLISH news 1")
+				c.WantNext("10", 11, 0)
 				wantUnready(t, m.nodes[sick].State(), "disk has not answered")
 				if line := m.health(sick); !strings.HasPrefix(line, "degraded") {
 					t.Errorf("the status at the sick node is %q, want degraded", line)

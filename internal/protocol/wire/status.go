@@ -170,10 +170,13 @@ func ReportsOutage(reply string) bool {
 		return true
 	case "-ERR":
 		timedOut := strings.Contains(text, "deadline") || strings.HasPrefix(text, "Timeout limit") // of a search
-		return timedOut || strings.Contains(text, unknownWords)
+		return timedOut || ReportsUnknownOutcome(text)
 	}
 	return false
 }
+
+// ReportsUnknownOutcome reports whether an error reply in RESP says that the request may have taken effect.
+func ReportsUnknownOutcome(reply string) bool { return strings.Contains(reply, unknownWords) }
 
 // UnknownText returns the message for a write with an unknown outcome. Every such message has the
 // words "may or may not have taken effect", which programs may look for. reason may be empty.

@@ -75,6 +75,8 @@ type waiter struct {
 
 	shortcutDue, commandDue bool // the attempts that Next has yet to return
 	tried                   bool // Next has returned the whole command
+	// sawElement is set once a leader has reported an element for the command.
+	sawElement atomic.Bool
 }
 
 // source waits for the keys of one partition. It implements Task.
@@ -132,6 +134,9 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 		// The check comes last, because the engine reports a change of leader only to waiters that are already
 		// in its queues.
 		if args, refusal = w.local.Next(now); w.isForThisNode() {
+			if args != nil {
+				w.sawElement.Store(true)
+			}
 			return args, refusal
 		}
 		w.local.Leave(false)
@@ -269,12 +274,40 @@ func (w *waiter) isAuthorized() bool {
 // Waits implements request.Waiter.
 func (w *waiter) Waits() bool { return w.tried || (w.local != nil && w.local.Waits()) }
 
+// MerelyWaits reports whether the keys of the client's blocking command were empty when this server last knew their
+// state. Such a command makes attempts all the same: at its start, after a failed poll, and at its timeout.
+// foundNothing is set if one of them has returned nil.
+func (c *ConnBackend) MerelyWaits(foundNothing bool) bool {
+	w := c.blocked
+	switch {
+	case w == nil, w.sawElement.Load():
+		return false
+	case foundNothing, c.lastWaitFailed:
+		return true
+	case c.nodeBackend == nil:
+		return false
+	}
+	exists := []byte("exists")
+	for _, key := range w.cmd.Spec.Wait.SourcesOf(w.cmd.Spec, w.cmd.Args) {
+		r := request.Request{Form: request.Single}
+		r.Commands = []request.Command{{Spec: c.proxy.Commands.Lookup(exists), Args: [][]byte{exists, key}}}
+		r.Level = wire.Local
+		r.Now = c.proxy.NowMs()
+		out := request.Reply{W: new(resp.Writer)}
+		if !c.nodeBackend.TryRead(&r, &out) || string(out.W.Buf) != ":0\r\n" {
+			return false
+		}
+	}
+	return true
+}
+
 // Leave implements request.Waiter.
 func (w *waiter) Leave(served bool) {
 	if w.local != nil {
 		w.local.Leave(served)
 	}
 	w.conn.blocked = nil
+	w.conn.lastWaitFailed = !served
 	w.cancel()
 }
 
@@ -302,6 +335,9 @@ func (s *source) Run() {
 	abandoned := err != nil && s.ctx.Err() != nil
 	if err != nil && !abandoned {
 		time.Sleep(awaitPause) // the partition may have no leader at present
+	}
+	if err == nil {
+		w.sawElement.Store(true)
 	}
 	s.state.Store(sourceAnswered)
 	w.wake()

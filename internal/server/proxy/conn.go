@@ -47,7 +47,9 @@ type ConnBackend struct {
 	nodeBackend request.LocalBackend // the client's backend in engine; it knows which partitions the node leads
 	local       *localEngine         // nil until the first attempt on this node
 	blocked     *waiter              // the client's blocking command; nil: none
-	nowMs       int64                // unix ms at which the current input or the current replies arrived
+	// lastWaitFailed is set if the client's previous blocking command has ended without an element.
+	lastWaitFailed bool
+	nowMs          int64 // unix ms at which the current input or the current replies arrived
 
 	mu      sync.Mutex
 	arrived []*partitionRequest // their attempts have ended; guarded by mu

@@ -158,8 +158,7 @@ func (b *blocked) handleEvents() {
 		b.s.conn.Closing = true
 		b.end(false)
 	case events&eventCutOff != 0:
-		b.s.closeAsCutOff()
-		b.end(false)
+		b.fail(errCutOff) // see closeIfCutOff
 	case events&eventLate != 0:
 		b.timeOut()
 	case !b.repeat && !b.admit(b.args): // the user's rights or the partition's leader may have changed
@@ -344,6 +343,9 @@ func (b *blocked) timeOut() {
 func (b *blocked) end(served bool) {
 	s := b.s
 	b.over = true
+	if !served {
+		b.discountIfWaiting()
+	}
 	b.waiter.Leave(served)
 	s.blocked.Store(nil)
 	if b.timer != nil {

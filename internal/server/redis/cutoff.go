@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"context"
 	"strings"
 	"time"
 
@@ -11,11 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // A Redis client looks for another server only when its connection breaks. So a node or router that is cut off
 // from its cluster closes the connections that it cannot serve. See docs/decisions/0123.
+//
+// After a disconnect, clients resend the commands that have no reply, or even their whole pipeline. So the
+// disconnect replaces an error only if no command of the pipeline can have taken effect. Otherwise every command
+// gets a reply first. The server cannot see where a client's pipeline ends, so it counts as one pipeline all
+// commands that arrive until the connection is idle again.
 
 // suspectAfter is the time without a working leader from which a failed command closes its connection. It is
 // shorter than nodeapi.CutOffAfter, because the first commands time out just before that, and a single error
@@ -27,25 +32,29 @@ var errCutOff = wire.NewError(wire.Unavailable, "this server is cut off from its
 // isCutOff reports whether this server has reached no working leader for some seconds.
 func (s *Service) isCutOff() bool { return s.HasProxy() && s.ProofAge() > nodeapi.CutOffAfter }
 
-// awaitCluster waits while the server is cut off, for as long as a request would. It returns false if it gives up.
-// After an immediate failure, a client would use up its retries before a load balancer has noticed anything.
-func (s *Service) awaitCluster(ctx context.Context) bool {
-	for start := time.Now(); s.isCutOff(); {
-		if time.Since(start) >= s.Cluster.RequestTimeout() || !timeutil.Sleep(ctx, 100*time.Millisecond) {
-			return false
-		}
-	}
-	return true
-}
-
 // needsDisconnect reports whether a RESP client moves on only after a disconnect. Clients of Redis Cluster know
 // the other nodes, and the console belongs to this one. It is safe for concurrent use.
 func needsDisconnect(conn *session.Session) bool {
 	return (conn.Status.Proxied.Load() || conn.Discovery) && conn.Meter.OfClient()
 }
 
-// closeIfCutOff ends the connection if the reply at start in the output is an error that another server might
-// not give. The caller must then drop that reply and all later ones.
+// hasEffect reports whether it can matter that a command is executed twice.
+func hasEffect(spec *command.Spec) bool {
+	if spec.Kind == command.KindRead {
+		return false
+	}
+	return spec.MayWrite() || spec.Tag == command.TagExec || spec.Has(command.Envelope) ||
+		spec.Access == command.AccessAdmin
+}
+
+// startsPipeline reports whether all earlier input has been executed and answered. Consume calls it first.
+func (s *frontEnd) startsPipeline() bool {
+	hasInput := s.conn.State.Unread.Load() > 0 || s.transaction.open
+	return !hasInput && s.conn.Idle() && len(s.out.Buf) == 0
+}
+
+// closeIfCutOff closes the connection if the reply at start in the output is an error that another server might
+// not return. If it sets dropsReplies, the caller must drop that reply and all later ones.
 func (s *frontEnd) closeIfCutOff(spec *command.Spec, start int) {
 	reply := s.out.Buf[start:]
 	if request.CountError(reply) == 0 || spec == nil || !needsDisconnect(s.conn) {
@@ -60,16 +69,37 @@ func (s *frontEnd) closeIfCutOff(spec *command.Spec, start int) {
 	if s.shared.ProofAge() <= suspectAfter {
 		return
 	}
-	if text := string(reply); wire.ReportsOutage(text) || strings.Contains(text, confirmedWords) {
-		s.closeAsCutOff()
+	text := string(reply)
+	unconfirmed := strings.Contains(text, confirmedWords)
+	if !unconfirmed && !wire.ReportsOutage(text) {
+		return
 	}
-}
-
-// closeAsCutOff ends the connection after the replies that are already in the output.
-func (s *frontEnd) closeAsCutOff() {
+	if hasEffect(spec) && !unconfirmed && !wire.ReportsUnknownOutcome(text) {
+		s.effects--
+	}
+	if s.effects > 0 || s.conn.Leaving() {
+		s.closeAfterReplies()
+		return
+	}
 	s.dropsReplies = true
 	s.conn.Fail(metrics.ClosedCutOff, errCutOff)
 }
+
+// discountIfWaiting lets the connection close silently after a blocking command that was merely waiting, even though
+// its last attempt has an unknown outcome. An idle worker of Celery sends BRPOP every second, and exits at an error.
+func (b *blocked) discountIfWaiting() {
+	text := string(b.pending.Buf.Buf)
+	if err := b.pending.Reply.Err; err != nil {
+		text = request.RESPError(err).Text
+	}
+	forwarder, ok := b.s.conn.Backend.(*proxy.ConnBackend)
+	if ok && hasEffect(b.spec) && wire.ReportsUnknownOutcome(text) && forwarder.MerelyWaits(b.foundNothing) {
+		b.s.effects--
+	}
+}
+
+// closeAfterReplies rejects all further commands, and closes the connection when each command has its reply.
+func (s *frontEnd) closeAfterReplies() { s.conn.Leave(metrics.ClosedCutOff, errCutOff) }
 
 // CloseWaitingClients closes the blocked and subscribed connections whenever the server is cut off. It
 // returns when the server stops.
@@ -99,9 +129,9 @@ func (s *Service) closeIfWaiting(conn *session.Session) {
 	}
 	switch b := front.blocked.Load(); {
 	case b != nil && !s.HasNode(): // a router outlasts an outage, so that it loses no popped element
-	case b != nil:
-		b.signal(eventCutOff) // a pending attempt still gets its time to bring an element
-	case front.subscribed(), front.copyWait.Load() != nil:
-		s.Disconnect(conn, metrics.ClosedCutOff, errCutOff.Text)
+	case front.signalBlocked(eventCutOff): // a pending attempt can still return an element
+	case front.subscribed():
+		signal := conn.NewSignal(front.closeAfterReplies)
+		signal.Deliver()
 	}
 }

@@ -103,9 +103,6 @@ func publishHandler(kind pubsub.Kind) handler {
 		message := bytes.Clone(cmd.args[2])
 		from := s.nextPublisher()
 		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
-			if !s.service.awaitCluster(ctx) {
-				return errCutOff // the subscribers have moved to other nodes
-			}
 			n, err := s.shared.Cluster.Publish(ctx, from, kind == pubsub.Sharded, channel, message)
 			if err != nil {
 				return proxy.RESPError(err)

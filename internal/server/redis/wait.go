@@ -123,6 +123,8 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 			return errUnblocked
 		case w.interruptedBy(eventStopped):
 			return errStopsBlocking
+		case w.interruptedBy(eventCutOff):
+			return errCutOff
 		case w.interruptedBy(eventHungUp): // as in Redis, there is no reply, and later input is not executed
 		case err != nil:
 			return resp.Err(err.Error())

@@ -72,6 +72,9 @@ type Session struct {
 	// Closing is set when the session ignores further input. The driver sends the remaining replies, and then
 	// closes the connection.
 	Closing bool
+	// leaveError and leaveReason are the arguments of Leave. leaveError is nil before that call.
+	leaveError  error
+	leaveReason metrics.CloseReason
 	// abrupt makes a closing session drop its remaining replies, because the client does not read them.
 	abrupt bool
 
@@ -217,6 +220,16 @@ func (s *Session) Fail(reason metrics.CloseReason, err error) {
 	s.Closing = true
 	s.Shared.recordClose(s, reason, err)
 }
+
+// Leave is like Fail, but first waits until every request that has arrived has its reply. Meanwhile, the front end
+// should reject new requests.
+func (s *Session) Leave(reason metrics.CloseReason, err error) {
+	s.leaveReason = reason
+	s.leaveError = err
+}
+
+// Leaving reports whether Leave has been called.
+func (s *Session) Leaving() bool { return s.leaveError != nil }
 
 // Closed reports whether the driver has closed the connection. It is safe for concurrent use.
 func (s *Session) Closed() bool { return s.State.Closed.Load() }
