@@ -27,7 +27,8 @@
 //     Expired fields of a hash count as absent, too; see package types/hash.
 //   - An op that changes a key's value or expiry sets the key's version to the index of the log entry.
 //   - The commands of an entry stay within its Limits. All replicas refuse the same commands.
-//   - Without a Sink, Apply builds no reply and executes no read.
+//     With AppendAtomic, they reject the whole entry instead.
+//   - Without a Sink, Apply builds no reply and executes no read, except in the dry run of an atomic entry.
 //   - The single-op path allocates nothing and holds one stripe's lock.
 //   - While Apply executes a batch, it holds the locks of all stripes involved. So no reader sees half of a
 //     batch within a partition.
@@ -105,6 +106,7 @@
 //	21 flushed      no key; a bit for each database, i64: the entry deletes for a flush, which the change log lists
 //	22 timeline     no key; must be the only op of its entry. The id of a new timeline, i64
 //	23 verify       no key; must be the only op of its entry. The replicas hash their data at this index
+//	24 atomic       no key; must be the last op of an entry with limits. If a limit rejects any op, none is executed
 //
 // In the body of a txn.Prepare, flush and swap may follow a time among other ops (transaction.go).
 //

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
@@ -19,7 +21,15 @@ const (
 	// FixJSONStaticPath makes JSON.SET with NX fail if its path can select several values. Before, it
 	// answered nil if the path had a match.
 	FixJSONStaticPath = Fix(clusterversion.V2)
+	// FixPendingEntries counts the pending entries that XREADGROUP creates against Limits.Scratch.
+	FixPendingEntries = Fix(clusterversion.V4)
 )
+
+// Enforces is Fixed for a fix that only adds a limit. A command that passes the limit has the same effect in all
+// versions, so the change log can still record the command.
+func (c *Call) Enforces(fix Fix) bool {
+	return clusterversion.Version(fix) <= cmp.Or(c.ClusterVersion, clusterversion.Newest)
+}
 
 // Fixed reports whether the call runs with a fix. Ask only where the old and the new behaviour
 // differ, because the change log then gets whole values instead of the command: see Effects.

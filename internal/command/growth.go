@@ -17,10 +17,32 @@ type Growth struct {
 	Computed int64
 	// Offered means that the entry takes a value which is already in memory: see AppendTake.
 	Offered bool
+	// Overdraft is the highest value among the entry's ops.
+	Overdraft Overdraft
 }
+
+// Overdraft classifies the writes that can add data although the memory limit does not apply to them, as in Redis.
+// They still have to fit into the memory budget of the process. A higher value is rejected earlier.
+type Overdraft uint8
+
+const (
+	// NoOverdraft is for a write that adds nothing, such as DEL or XACK.
+	NoOverdraft Overdraft = iota
+	// RecoveryOverdraft is for a write that adds little, and that clients need in order to free memory. For example,
+	// a consumer claims pending entries with XAUTOCLAIM before it acknowledges them.
+	RecoveryOverdraft
+	// OrdinaryOverdraft is for the others, such as an XREADGROUP of new entries.
+	OrdinaryOverdraft
+)
+
+// Always is a Spec.Overdraft that does not depend on the arguments.
+func (o Overdraft) Always([][]byte) Overdraft { return o }
 
 // Estimator estimates the Growth of entries without allocations.
 type Estimator struct {
+	// Overdrawn makes Estimate look up keys to compute Growth.Overdraft. Without it, the value may be too low.
+	Overdrawn bool
+
 	op    op
 	sizes Sizes
 }
@@ -63,6 +85,7 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 			break
 		}
 		g.Adds = g.Adds || o.grows()
+		g.Overdraft = max(g.Overdraft, e.overdraft(h.timestamp))
 		switch {
 		case o.code == opTime:
 			measured = true
@@ -94,6 +117,21 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 	return g
 }
 
+// overdraft classifies the current op of an entry with the timestamp now.
+func (e *Estimator) overdraft(now int64) (overdraft Overdraft) {
+	switch o := &e.op; {
+	case o.code == opCall && o.spec.Overdraft != nil:
+		return o.spec.Overdraft(o.args)
+	case o.code == opExpire && o.expireAt > now && e.Overdrawn:
+		e.sizes.Visit(o.key, func(old *store.Entry) {
+			if old.ExpireAt == 0 { // only the first expiry time enlarges an entry
+				overdraft = OrdinaryOverdraft
+			}
+		})
+	}
+	return overdraft
+}
+
 func (o *op) argumentBytes() (n int64) {
 	for _, arg := range o.args[1:] {
 		n += int64(len(arg))
@@ -110,19 +148,27 @@ type Sizes struct {
 	MaxValue int64 // see Call.MaxValue
 	Pending  int64 // what earlier entries that are not applied yet add at most
 
-	data  *store.Table
-	spec  *Spec
-	entry store.Entry
-	ends  map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
+	data   *store.Table
+	locked bool // the caller holds the locks of the stripes
+	spec   *Spec
+	entry  store.Entry
+	ends   map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
 }
 
 // ValueBytes returns the current size of the value at key; 0 if it is absent.
-func (s *Sizes) ValueBytes(key []byte) int64 { return s.data.ValueBytes(key) }
+func (s *Sizes) ValueBytes(key []byte) (bytes int64) {
+	s.Visit(key, func(e *store.Entry) { bytes = e.Bytes() })
+	return bytes
+}
 
 // Visit calls f with the entry of key, if there is one. f must be short: a stripe is locked.
 func (s *Sizes) Visit(key []byte, f func(e *store.Entry)) {
-	stripe, h := s.data.LockKey(key)
-	defer stripe.Unlock()
+	h := s.data.Hash(key)
+	stripe := s.data.Stripe(h)
+	if !s.locked {
+		stripe.Lock()
+		defer stripe.Unlock()
+	}
 	if stripe.Find(h, key, &s.entry) {
 		f(&s.entry)
 	}

@@ -47,6 +47,7 @@ const (
 	TextReply                          // its reply has lines for people
 	JSONReply                          // the strings in its reply are JSON
 	NoTouch                            // it does not reset the idle times of its keys
+	Superlinear                        // its work or its reply can exceed any fixed multiple of the size of its values
 )
 
 // Has reports whether a command has any of the traits.

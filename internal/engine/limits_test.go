@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"regexp"
 	"strings"
 	"testing"
@@ -9,8 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // entriesOf returns the number of log entries in all partitions.
@@ -69,16 +72,73 @@ func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 		} {
 			want := want
 			if way == "script" && strings.HasPrefix(line, "LRANGE") { // buffer-limit bounds the reads of a script
-				want = "*200"
+				request = strings.Replace(request, "return redis", "return #redis", 1)
+				want = ":200"
 			}
+			c.Do("DEL {k}n")
 			if got := c.DoAll(request); !strings.Contains(got, want) {
 				t.Errorf("%.30s (%s) returned %.200q, want %q", line, way, got, want)
 			}
-			if got := resptest.Words(c.DoAll("LLEN {k}list", "EXISTS {k}result other")); got != "200 0" {
+			if want == ":200" {
+				continue
+			}
+			if got := resptest.Words(c.DoAll("LLEN {k}list", "EXISTS {k}result other {k}n")); got != "200 0" {
 				t.Fatalf("%.30s, %s has changed the data: %s", line, way, got)
 			}
 		}
 	}
+}
+
+// A node with tight limits either aborts a transaction, or executes it exactly like a node with generous limits.
+func TestExec_LimitsRejectAllOrNothing(t *testing.T) {
+	commands := []string{
+		"INCR n", "LPUSH s x", "RPUSH l VALUE VALUE VALUE", "LPOP l", "LPOP l 40", "LTRIM l 1 -1", "LRANGE l 0 -1",
+		"LMOVE l l2 LEFT LEFT", "RENAME l2 l", "SORT l ALPHA GET s STORE l2", "DEL l",
+		"SET s VALUE", "SET t VALUE GET", "APPEND s VALUE", "GET s", "MGET s t s t", "GETDEL t", "RENAME s t",
+		"SETRANGE t 40000 VALUE", "COPY s t REPLACE", "HSET h f VALUE", "HMGET h f f f", "HGETDEL h FIELDS 1 f",
+		"ZADD z 1 VALUE", "ZPOPMIN z 30", "ZUNIONSTORE z2 4 z z z z", "ZREMRANGEBYRANK z 0 0",
+		`EVAL "redis.call('INCR', 'n') return redis.pcall('LPOP', 'l', 40)" 0`,
+	}
+	state := []string{"GET n", "STRLEN s", "STRLEN t", "LLEN l", "LLEN l2", "HSTRLEN h f", "ZCARD z", "ZCARD z2"}
+	random := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	for _, partitions := range []int{1, 8} {
+		generous := harness.New(t, harness.Options{}).Connect()
+		tight := harness.New(t, harness.Options{Settings: func(c *config.Server) {
+			c.Partitions = partitions
+			c.OutputLimit = 64 << 10
+			c.MaxValueBytes = 50_000
+			c.WorkLimit = 2000
+		}}).Connect()
+		aborted := 0
+		for i := range 1500 {
+			value := strings.Repeat(fmt.Sprint(i%10), 1<<random.IntN(15))
+			var names, queue []string
+			for range 1 + random.IntN(4) {
+				name := commands[random.IntN(len(commands))]
+				names = append(names, name)
+				queue = append(queue, strings.ReplaceAll(name, "VALUE", value))
+			}
+			queue = append(queue, "INCR n")
+			if got := exec(tight, queue...); strings.HasPrefix(got, "-EXECABORT") {
+				aborted++
+			} else if want := exec(generous, queue...); got != want {
+				t.Fatalf("%d partitions: %q returned %.200q, want %.200q", partitions, names, got, want)
+			}
+			if got, want := tight.DoAll(state...), generous.DoAll(state...); got != want {
+				t.Fatalf("%d partitions: after %q, %q returned %q, want %q", partitions, names, state, got, want)
+			}
+		}
+		if aborted < 10 || aborted > 1000 {
+			t.Errorf("%d partitions: %d transactions were aborted, want some but not most", partitions, aborted)
+		}
+	}
+}
+
+func TestScript_IsAbortedIfItsResultExceedsTheOutputLimit(t *testing.T) {
+	c := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = 64 << 10 }}).Connect()
+	c.SetLarge("k", 50_000)
+	c.Want(resptest.Contains("output-limit"), "EVAL", "local v = redis.call('GETDEL', 'k') return {v, v}", 0)
+	c.Want(50_000, "STRLEN k")
 }
 
 func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
@@ -134,14 +194,16 @@ func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
 	long := regexp.MustCompile(`\$409600\r\n[^\r]*`)
 	for _, test := range []struct{ request, want string }{
 		{"LPOP l 3", "refused "},
-		{"VEGA EXEC 0 3 LPOP l 3 2 LLEN l", "*2 refused :3 "},
-		{"VEGA EXEC 0 2 INCR n 2 GET k 2 GET k 2 GET k", "*4 :1 value value refused "},
+		{"VEGA EXEC 0 3 LPOP l 3 2 LLEN l", "aborted "},
+		{"VEGA EXEC 0 2 INCR n 2 GET k 2 GET k 2 GET k", "aborted "},
 		{"VEGA COMMIT 0 2 INCR n 2 GET k 2 GET k 2 GET k", "refused "},
-		{"VEGA EXEC 0 2 GET k 2 GET k 3 LPOP l 1 2 GET n", "*4 value refused *1 value $1 1 "},
+		{"VEGA EXEC 0 2 GET k 2 GET k 3 LPOP l 1 2 GET n", "aborted "},
+		{"VEGA EXEC 0 2 GET k 3 LPOP l 1 2 GET n 2 LLEN l", "*4 value *1 value $-1 :2 "},
 	} {
 		r := n.RoundTrip(harness.Command(0, 2, strings.Fields(test.request)...))
 		got := long.ReplaceAllString(string(r.Body), "value")
-		got = strings.NewReplacer("-"+command.ErrReplyLimit.Error(), "refused", "\r\n", " ").Replace(got)
+		got = strings.NewReplacer("-"+command.ErrReplyLimit.Error(), "refused", "\r\n", " ",
+			"-"+request.Aborted(command.ErrReplyLimit).Error(), "aborted").Replace(got)
 		if got != test.want {
 			t.Errorf("%s: %v %.200q, want %q", test.request, r.Status, got, test.want)
 		}

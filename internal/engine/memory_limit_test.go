@@ -38,7 +38,7 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 			h := harness.New(t, options)
 			c := h.Connect()
 			fillLarge(c, "RPUSH {a}0 %01000d", 600)
-			if reply := c.Exchange(request); !strings.Contains(reply, "-OOM") {
+			if reply := c.Exchange(request); !strings.Contains(reply, "OOM ") {
 				t.Errorf("20 copies of 600 KB fit in 4 MiB: %.200q", reply)
 			}
 			c.Want("+OK", "RENAME {a}0 {b}0") // needs no memory

@@ -83,7 +83,7 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 			}
 			got := c.do(1, request...)
 			left := plain.Int("LLEN", key)
-			if !strings.HasPrefix(got, "-ERR the replies") || left != 7 {
+			if !strings.HasPrefix(got, "-EXECABORT") || left != 7 {
 				t.Errorf("%.80q, and %d jobs are left", got, left)
 			}
 		})

@@ -128,7 +128,9 @@ func TestExec_RepliesOfATransactionAreBounded(t *testing.T) {
 	const size = 600_000
 	c := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }}).Connect()
 	c.SetLarge("k", size)
-	resptest.Check(t, exec(c, "MGET k k k k", "INCR n"), []any{"-ERR the values exceed output-limit...", 1})
+	resptest.Check(t, exec(c, "MGET k k k k", "INCR n"), "-EXECABORT...")
+	resptest.Check(t, exec(c, "MGET k k k k", "STRLEN k"), []any{"-ERR the values exceed output-limit...", size})
+	c.Want(1, "INCR n")
 
 	// Small replies about large values are within the limit.
 	resptest.Check(t, exec(c, "STRLEN k", "EXISTS k", "STRLEN k", "GET n"), []any{size, 1, size, "1"})

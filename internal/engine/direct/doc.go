@@ -15,6 +15,9 @@
 // same entry to the same data. The leader passes each result to the request's sink, a callback that builds the
 // reply (results.go).
 //
+// If a limit could reject one of the commands, the entry ends with command.AppendAtomic. The limit then rejects the
+// whole transaction, and the reply is EXECABORT.
+//
 // The two implementations differ only in how they commit:
 //
 //   - A Writer serves a single node. A request may get one entry for each partition. The node appends them to the

@@ -147,6 +147,8 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	switch {
 	case errors.Is(err, request.ErrShutdown), request.LacksBuffers(err), endsAttempt(err):
 		return stop.Cause
+	case b.ws.stopReason != nil && control.Cause() == error(b.ws.stopReason):
+		return b.ws.stopReason
 	case stopped:
 		return errEnded
 	case control.Cause() == nil:
@@ -154,5 +156,6 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	case endsAttempt(control.Cause()):
 		return control.Cause()
 	}
-	return resp.Errf("%s", control.Cause())
+	b.ws.stopReason = resp.Errf("%s", control.Cause()) // the script has returned before it could notice
+	return b.ws.stopReason
 }

@@ -60,10 +60,17 @@ func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 
 // Estimate adds to sum what an entry would add to the table of a standalone partition.
 func (a *Admission) Estimate(sum *command.Growth, table *store.Table, entry []byte) {
-	g := a.estimator.Estimate(table, entry, 0)
+	g := a.estimate(table, entry, 0)
+	sum.Overdraft = max(sum.Overdraft, g.Overdraft)
 	sum.Adds = sum.Adds || g.Adds
 	sum.Offered = sum.Offered || g.Offered
 	sum.Least += g.Least
+}
+
+func (a *Admission) estimate(table *store.Table, entry []byte, pending int64) command.Growth {
+	// Behind a long entry, a lookup could block on a stripe.
+	a.estimator.Overdrawn = a.limiter.overdrawn(a.group) > 0 && !a.group.Stalled()
+	return a.estimator.Estimate(table, entry, pending)
 }
 
 // smallEntry is the size up to which the estimate of a plain entry does not read the table.
@@ -90,7 +97,10 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	if !small && a.group.Stalled() {
 		return r, wal.BusyError("the partition is executing a long write; try again, and look for it in SLOWLOG")
 	}
-	g := a.estimator.Estimate(table, entry, a.bytes)
+	g := a.estimate(table, entry, a.bytes)
+	if err := l.admitOverdraft(g.Overdraft, a.group); err != nil {
+		return r, err
+	}
 	if !g.Adds {
 		return Reservation{active: true}, nil
 	}
@@ -105,7 +115,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	}
 	switch {
 	case l.Usage.UnderPressure(), l.awaitsExpiry(), farOver(l.Usage) && l.Evictor.CanEvict():
-		return r, errFreeing
+		return r, l.waitReason()
 	case l.awaitsIndexes(proposedByAll):
 		return r, errIndexing
 	case pending > 0 && l.Usage.Data()+pending > limit+Slack(limit):

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
@@ -61,5 +63,46 @@ func TestIntake_RefusesNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
 	budget.AddTables(-budget.Size())
 	if err := n.Intake.AdmitUncommitted(false); err != nil {
 		t.Errorf("with room in the budget, a write gets %v", err)
+	}
+}
+
+func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
+	// The values are the number of thresholds at which a command is rejected; 3 means never.
+	for line, rejectedAt := range map[string]int{
+		"XREADGROUP GROUP g c STREAMS s >": 1, "EXPIRE key0 10": 1, "HEXPIRE h 10 FIELDS 1 f": 1, "RENAME a longer": 1,
+		"XREADGROUP GROUP g c STREAMS s 0": 2, "XAUTOCLAIM s g c 0 0": 2,
+		"XACK s g 1": 3, "DEL key0": 3, "EXPIRE key0 0": 3, "HPERSIST h FIELDS 1 f": 3, "RENAME a b": 3,
+	} {
+		args := bytes.Fields([]byte(line))
+		spec := types.Table().Lookup(args[0])
+		if spec.Merge != command.MergeNone {
+			args = args[1:]
+		}
+		entry, err := spec.Encode(command.Begin(nil), args, 0)
+		if err != nil {
+			t.Fatalf("Encode(%s): %v", line, err)
+		}
+		budget := footprint.NewBudget(90 << 20)
+		n := newFakeNode(t, testLimit)
+		n.Usage.Within(budget)
+		n.fill("key", testLimit+1)
+		leader := newFakeNode(t, testLimit)
+		leader.fill("key", 1)
+		budget.AddTables(budget.Room() + 1)
+		for thresholds := range 3 {
+			var growth command.Growth
+			n.NewAdmission(n, types.Table()).Estimate(&growth, n.table, entry)
+			leader.followerReports(n.Flags())
+			_, atLeader := leader.NewAdmission(leader, types.Table()).AdmitProposal(leader.table, entry)
+			var want error
+			if thresholds >= rejectedAt {
+				want = ErrLimit
+			}
+			if alone := n.Admit(growth); alone != want || atLeader != want {
+				t.Errorf("%s after %d thresholds: %v, and %v at its leader, want %v",
+					line, thresholds, alone, atLeader, want)
+			}
+			budget.AddTables(budget.Headroom()/8 + 1)
+		}
 	}
 }

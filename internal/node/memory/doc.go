@@ -32,7 +32,8 @@
 //	                           this write alone would lead above the ceiling             refused
 //
 // As in Redis, the first check does not apply to a script with the flag allow-oom, nor after the first
-// write of a script. A cluster stops such scripts when a follower has 4/3 of its limit.
+// write of a script. A cluster stops such scripts when a follower has 4/3 of its limit. Nor does it apply
+// to commands such as XREADGROUP. The budget stops all these writes: see overdraft.go.
 //
 // A follower must apply every entry that it has taken, even above its own limit. So each
 // node broadcasts the state of its memory ([Limiter.Flags]), and a leader refuses, delays or evicts on

@@ -155,13 +155,13 @@ func (l *Limiter) Admit(growth command.Growth) error {
 	case l.Usage.CancelsViews() && !growth.Offered:
 		return errFreeing
 	case !growth.Adds:
-		return nil
+		return l.admitOverdraft(growth.Overdraft, nil)
 	case growth.Offered: // the offered value may itself cause the shortage, and only this write releases it
 		return nil
 	case l.awaitsIndexes(0):
 		return errIndexing
 	case l.UnderPressure():
-		return errFreeing
+		return l.waitReason()
 	case !l.fits(growth.Least):
 		return ErrLimit
 	}

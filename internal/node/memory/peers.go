@@ -18,6 +18,7 @@ const (
 	// n also shows how full the node is.
 	laggingStep  = 1 // the data is at least 16/15 of the limit
 	overfullStep = 3 // 4/3
+	// The two values above largestStep report Limiter.overdrawn. Older releases read them as largestStep.
 )
 
 // stepOf returns n from the flags of a peer.
@@ -37,6 +38,9 @@ func (l *Limiter) Flags() (flags uint16) {
 	}
 	if l.room.active() {
 		flags |= peers.OverMemory
+	}
+	if thresholds := l.overdrawn(nil); thresholds > 0 && l.over() && !l.Evictor.CanEvict() {
+		return flags | peers.OverMemory | uint16(largestStep+thresholds)<<peers.StepShift
 	}
 	if l.Expiry.pending() || !l.over() {
 		return flags
@@ -109,6 +113,8 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 			l.Refused.Add(1)
 			return ErrLimit
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
+		case full && flags&peers.Pressure != 0:
+			err = ErrBudgetShort
 		case flags&peers.Pressure != 0, evicts && stepOf(flags) >= laggingStep:
 			err = wal.BusyError("a follower has reached its memory-limit, and is freeing memory; try again, or raise it")
 		}

@@ -69,7 +69,11 @@ func (w standaloneWriter) admit(parts []Part) error {
 			p.admission.Estimate(&growth, p.Table, entry)
 		}
 	}
-	return w.Limiter.Admit(growth)
+	err := w.Limiter.Admit(growth)
+	for i := 0; i < len(parts) && err != nil; i++ {
+		err = parts[i].Partition.limitMemoryWait(err)
+	}
+	return err
 }
 
 // admitsInPlace reports whether a request may change a table before it is logged (inplace.go). The request may turn
@@ -123,7 +127,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 		return err
 	}
 	p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
-	return err
+	return p.limitMemoryWait(err)
 }
 
 // SetMinReplicas takes the number of voters that a write needs from a new state of the meta group.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -22,10 +23,25 @@ const (
 	minStreak = 500 * time.Millisecond
 	// maxStreakGap ends a streak when no client tries any more.
 	maxStreakGap = 2 * time.Second
+	// maxMemoryWait is how long writes wait for memory without any progress. It is below the default timeout of a
+	// request, so that the client learns the reason.
+	maxMemoryWait = 2 * time.Second
 )
 
 func (s *refusalStreak) isCurrent() bool {
 	return s != nil && time.Since(s.began)-time.Duration(s.length.Load()) < maxStreakGap
+}
+
+// limitMemoryWait replaces memory.ErrBudgetShort with memory.ErrLimit if no write has obtained memory for
+// maxMemoryWait. The caller holds the lock that orders the writes of p.
+func (p *Partition) limitMemoryWait(err error) error {
+	s := p.streak.Load()
+	if err != memory.ErrBudgetShort || !s.isCurrent() || time.Since(s.began) < maxMemoryWait {
+		return err
+	}
+	s.length.Store(int64(time.Since(s.began))) // so the next write does not have to wait again
+	p.set.Limiter.Refused.Add(1)
+	return memory.ErrLimit
 }
 
 // noteOutcome records whether a write was accepted. The caller holds the lock that orders the writes of p.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -32,6 +33,26 @@ func TestBackpressure_IsReportedOnlyWithoutProgress(t *testing.T) {
 			if got := p.Backpressure(); got != step.want {
 				t.Errorf("%s: Backpressure() = %v, want %v", step.name, got, step.want)
 			}
+		}
+	})
+}
+
+func TestBackpressure_WaitForMemoryEndsInAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Partition{set: &Set{Limiter: new(memory.Limiter)}}
+		put := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})
+		deletion := command.AppendDelete(command.Begin(nil), []byte("k"), command.DeleteOp{})
+		for start := time.Now(); time.Since(start) < 5*maxMemoryWait; time.Sleep(100 * time.Millisecond) {
+			var want error = memory.ErrBudgetShort
+			if time.Since(start) >= maxMemoryWait {
+				want = memory.ErrLimit
+			}
+			err := p.limitMemoryWait(memory.ErrBudgetShort)
+			if err != want {
+				t.Fatalf("after %v, a write gets %v, want %v", time.Since(start), err, want)
+			}
+			p.noteOutcome(put, err)
+			p.noteOutcome(deletion, nil)
 		}
 	})
 }

@@ -115,6 +115,13 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	if !passed {
 		return 0, ErrCheckFailed
 	}
+	// Recovery applies each part on its own, so a limit must reject the write before it is logged.
+	var replied int64
+	for _, part := range parts {
+		if exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, &replied); exceeded != nil {
+			return 0, exceeded
+		}
+	}
 	pos, err = w.appendAll(parts)
 	if err != nil {
 		return 0, err

@@ -38,7 +38,8 @@ type sequencer interface {
 	//
 	// The write is atomic: either all parts are on disk or none, and readers that lock what they need of all
 	// partitions see all parts or none. If a check (command.AppendCheck) in any part does not hold on a
-	// standalone node, nothing is executed, and the error is ErrCheckFailed.
+	// standalone node, nothing is executed, and the error is ErrCheckFailed. If a limit rejects an atomic
+	// part (command.AppendAtomic), nothing is executed either, and the error is a *resp.Error.
 	SubmitAll(now int64, parts []Part) (pos uint64, err error)
 }
 

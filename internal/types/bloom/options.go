@@ -3,6 +3,7 @@ package bloom
 import (
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
@@ -25,7 +26,7 @@ var (
 
 // Errors for the limits of this server.
 var (
-	errTooLarge      = resp.Err("the filter would be larger than max-value-bytes")
+	errTooLarge      = command.ErrFilterTooLarge
 	errRateExhausted = resp.Err("the filter cannot get a layer with a lower error rate")
 )
 

@@ -277,3 +277,11 @@ func doHSetEX(c *command.Call) {
 	}
 	c.W.Int(1)
 }
+
+// overdraftOfHGetEx is Spec.Overdraft. Only a new expiry time needs more memory.
+func overdraftOfHGetEx(args [][]byte) command.Overdraft {
+	if resp.EqualFold(args[2], "fields") || resp.EqualFold(args[2], "persist") {
+		return command.NoOverdraft
+	}
+	return command.OrdinaryOverdraft
+}

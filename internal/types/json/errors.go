@@ -1,6 +1,9 @@
 package json
 
-import "github.com/prakashpandey/vegadb/internal/protocol/resp"
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
 
 // Errors with the texts of Redis.
 var (
@@ -20,7 +23,7 @@ var (
 
 // Errors for the limits of this server.
 var (
-	errTooLarge    = resp.Err("the document would be larger than max-value-bytes")
+	errTooLarge    = command.ErrDocumentTooLarge
 	errLongPath    = resp.Err("the path is longer than 64 KiB")
 	errManyMatches = resp.Err("the path selects the same values too often")
 	errLongPattern = resp.Err("the regular expression is too large")

@@ -14,7 +14,7 @@ import (
 func renameCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "rename", Flags: command.FlagWrite, LastKey: 2,
+			Name: "rename", Flags: command.FlagWrite, LastKey: 2, Overdraft: overdraftOfRename,
 			KeyFlags: "RW access delete", OtherKeyFlags: "OW update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 			Summary: "Gives a key another name, and replaces the key that has it.",
@@ -155,4 +155,12 @@ func copyDatabases(args [][]byte) (numbers [][]byte) {
 		}
 	}
 	return numbers
+}
+
+// overdraftOfRename is Spec.Overdraft. Only a longer name needs more memory.
+func overdraftOfRename(args [][]byte) command.Overdraft {
+	if len(args[2]) > len(args[1]) {
+		return command.OrdinaryOverdraft
+	}
+	return command.NoOverdraft
 }

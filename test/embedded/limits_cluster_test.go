@@ -1,0 +1,56 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+func TestExec_LimitAbortsTheTransactionOnEveryReplica(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.MaxValueBytes = 64 << 10
+			c.OutputLimit = 128 << 10
+		}
+		m.form()
+		m.startRouter()
+		value := strings.Repeat("v", 60_000)
+		push := "RPUSH {b}list " + value
+		resptest.Dial(t, addrOf(0), push, push, push, "SET {b}string "+value, "SET a 1")
+
+		for _, address := range []string{addrOf(0), addrOf(1), addrOf(2), routerAddr} {
+			c := resptest.Dial(t, address)
+			for _, rejected := range []string{
+				"LRANGE {b}list 0 -1", "LPOP {b}list 3", "MGET {b}string {b}string {b}string",
+				"APPEND {b}string " + value, `EVAL "redis.pcall('LPOP', KEYS[1], 3)" 1 {b}list`,
+			} {
+				// The key a is in another partition.
+				for _, deletion := range []string{"DEL {b}list {b}string", "DEL {b}list a"} {
+					c.SendAll("MULTI", "INCR {b}count", rejected, deletion, "EXEC")
+					c.WantNext("+OK", "+QUEUED", "+QUEUED", "+QUEUED", "-EXECABORT...")
+				}
+			}
+			// The commands of a pipeline remain independent.
+			c.SendAll("SET {b}other 1", "LPOP {b}list 3", "DEL {b}other")
+			c.WantNext("+OK", "-ERR the values exceed output-limit...", 1)
+		}
+
+		resptest.Dial(t, addrOf(0), "SET {b}done 1")
+		m.kill(0)
+		if err := m.launch(0); err != nil { // it replays the rejected entries
+			t.Fatal(err)
+		}
+		m.awaitReady(0)
+		for i := range m.nodes {
+			c := resptest.Dial(t, addrOf(i), "VEGA CONSISTENCY local")
+			suite.Eventually(t, "the replica has caught up", func() bool { return c.Int("EXISTS {b}done") == 1 })
+			c.SendAll("LLEN {b}list", "STRLEN {b}string", "GET {b}count", "GET a")
+			c.WantNext(3, len(value), nil, "1")
+		}
+	})
+}
