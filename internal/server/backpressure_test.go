@@ -189,7 +189,7 @@ func TestNativeCommand_WhoseReplyExceedsAFrameGetsAnError(t *testing.T) {
 		t.Errorf("a transaction of reads: %v", r.Status)
 	}
 	const script = "redis.call('INCR', 'n') local value = redis.call('GET', 'k') return {value, value}"
-	if r := n.RoundTrip(harness.Command(0, 2, "EVAL", script, "0")); r.Status != wire.UnknownOutcome {
-		t.Errorf("a script that has written: %v", r.Status)
-	}
+	resptest.Check(t, string(n.RoundTrip(harness.Command(0, 2, "EVAL", script, "0")).Body),
+		"-ERR the values exceed output-limit...")
+	h.Connect().Want(nil, "GET n")
 }
