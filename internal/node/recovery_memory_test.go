@@ -24,7 +24,7 @@ import (
 
 // budgetWith returns a budget in which other consumers leave the tables this many bytes.
 func budgetWith(bytes int64) *footprint.Budget {
-	budget := footprint.NewBudget(128 << 20, footprint.HostProcess{})
+	budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
 	budget.AddTables(budget.Size() - bytes)
 	return budget
 }
@@ -199,7 +199,7 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 				t.Errorf("Load() = %v, want about %d MiB", err, exact)
 			}
 
-			o.Budget = footprint.NewBudget(named << 20, footprint.HostProcess{})
+			o.Budget = footprint.NewBudget(named<<20, footprint.HostProcess{})
 			n = open(t, o)
 			defer closeNode(t, n)
 			if got := lengths(n); !maps.Equal(got, want) {

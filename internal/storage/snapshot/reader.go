@@ -49,10 +49,10 @@ type fileReader struct {
 	large      []byte // a large entry, assembled from its pieces
 	largeBytes int64  // its complete length, according to its first piece
 
-	filter      LargeFilter // nil: all large entries are read
-	bytesToSkip uint64      // the rest of a large entry that filter does not want
-	reserve func(bytes int64) (release func(), err error) // see LoadOptions.Reserve
-	release func()                                        // for large; nil: nothing is reserved
+	filter      LargeFilter                                   // nil: all large entries are read
+	bytesToSkip uint64                                        // the rest of a large entry that filter does not want
+	reserve     func(bytes int64) (release func(), err error) // see LoadOptions.Reserve
+	release     func()                                        // for large; nil: nothing is reserved
 
 	helpers *helpers // nil: the reader passes all entries to the sink itself
 
