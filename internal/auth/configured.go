@@ -22,6 +22,7 @@ import (
 //	A       B    A       the edit is applied to the whole cluster
 //	A       B    B       another node has applied the same edit
 //	A       B    C       a conflict: B would undo the change to C. It is an error until a person decides
+//	A       B    A, B    a rotation of requirepass: both passwords stay until a client removes A
 //	none    B    A       the node has joined. Its first file is no edit
 //
 // Suppose that all nodes get the file B, one of them applies it, and a client changes the users back to A.
@@ -145,12 +146,17 @@ func (m *Manager) applyFile(ctx context.Context) error {
 		return nil // Reload has reported it
 	}
 	var configured userSet
+	var rotating bool
 	err := m.update(ctx, "this node's settings", func(stored userSet) (_ userSet, err error) {
 		var pending bool
 		configured, pending, err = m.compare(m.file, m.required, stored)
+		rotating = pending && m.isRotating(stored, configured)
 		switch {
 		case err != nil:
 			return nil, err
+		case rotating:
+			m.logger.Warn("requirepass was already added to the user default, so its other passwords stay valid: " +
+				"remove them with ACL SETUSER when no client needs them")
 		case pending && m.settingsDecide():
 			next := m.withEdit(stored, configured)
 			if next.open() && !stored.open() {
@@ -172,8 +178,26 @@ func (m *Manager) applyFile(ctx context.Context) error {
 	if err != nil {
 		return m.setProblem(err)
 	}
+	if rotating {
+		// The edit stays pending. reviewFile accepts it when the old password has been removed, so that
+		// this removal does not count as a conflict with the next edit.
+		m.problem.Store(nil)
+		return nil
+	}
 	m.accept(m.file, configured)
 	return nil
+}
+
+// isRotating reports whether the only edit is a new requirepass that a client has already added to the user
+// default, next to the old password. Both passwords then stay valid until a client removes one of them. The
+// caller holds changing.
+func (m *Manager) isRotating(stored, configured userSet) bool {
+	before := m.record.configured
+	onlyPassword := m.required.edited && m.file[DefaultName] == nil &&
+		slices.Equal(before.differing(configured), []string{DefaultName})
+	password := configured.defaultPasswords()
+	added := stored.defaultPasswords().includesAny(password) && !before.defaultPasswords().includesAny(password)
+	return onlyPassword && added && !m.settingsDecide()
 }
 
 const errWouldOpen = reason("the user default has a password or is off, and the new settings would let " +

@@ -46,6 +46,45 @@ func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
 	})
 }
 
+func TestRequirePass_KeepsBothPasswordsOfARotationUntilOneIsRemoved(t *testing.T) {
+	for _, file := range []string{"", "user ops on >a ~* &* +@all\n"} {
+		inBubble(t, func(t *testing.T, r *register) {
+			r.add(file, "a")
+			r.add(file, "a")
+			restartAll := func(password, wantValid string) {
+				t.Helper()
+				for _, n := range r.nodes {
+					n.settings.PeerAddr = "peers:1"
+					n.settings.RequirePass = password
+					n.restart()
+					n.wantProblem("")
+					r.want(DefaultName, wantValid)
+				}
+			}
+			r.nodes[0].set("default >b")
+			restartAll("b", "ab")
+			restartAll("b", "ab")
+			r.nodes[1].set("default <a")
+			r.want(DefaultName, "b")
+			restartAll("c", "c") // without an overlap, the first node replaces the password
+		})
+	}
+}
+
+func TestRequirePass_DoesNotBringBackThePasswordOfACanceledRotation(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.add("", "a")
+		n.set("default >b")
+		n.settings.PeerAddr = "peers:1"
+		n.settings.RequirePass = "b"
+		n.restart()
+		n.set("default <b")
+		n.restart()
+		n.wantProblem("CONFIG SET requirepass")
+		r.want(DefaultName, "a")
+	})
+}
+
 func TestRequirePass_WithASaltedHashIsNoEdit(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
 		n := r.add("user default on #"+hash(t, "a")+" ~* &* +@all", "")

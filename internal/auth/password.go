@@ -135,6 +135,11 @@ func (all passwords) firstWithMethod(i int) bool {
 	return !slices.ContainsFunc(all[:i], all[i].sameMethod)
 }
 
+// includesAny reports whether the two lists have a hash in common.
+func (all passwords) includesAny(others passwords) bool {
+	return slices.ContainsFunc(others, func(p stored) bool { return slices.ContainsFunc(all, p.equal) })
+}
+
 // cost returns the iterations that matching needs.
 func (all passwords) cost() (n int) {
 	for i, p := range all {
