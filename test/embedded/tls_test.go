@@ -114,6 +114,35 @@ func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 	}
 }
 
+func TestTLS_OptionalServesClientsWithAndWithoutIt(t *testing.T) {
+	t.Parallel()
+	cert, key, pool := writeCertificate(t, t.TempDir(), "server")
+	node := vegadbtest.Start(t, func(c *vegadb.Config) {
+		c.TLSCert = cert
+		c.TLSKey = key
+		c.TLSOptional = true
+		c.RedisClusterAddr = "127.0.0.1:0"
+	})
+	connect := func(addr string, secure *tls.Config) *redis.Client {
+		c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: time.Minute, TLSConfig: secure})
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	for plainClients, secure := range []*tls.Config{{RootCAs: pool}, nil} {
+		info, err := connect(node.Addr(), secure).Info(t.Context(), "clients").Result()
+		if want := fmt.Sprintf("clients_without_tls:%d\r", plainClients); !strings.Contains(info, want) {
+			t.Errorf("INFO clients = %q, %v, want %q", info, err, want)
+		}
+		shards, err := connect(node.RedisClusterAddr(), secure).ClusterShards(t.Context()).Result()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := shards[0].Nodes[0]; n.Port == 0 || n.TLSPort != n.Port {
+			t.Errorf("CLUSTER SHARDS lists port %d and tls-port %d, want the same port twice", n.Port, n.TLSPort)
+		}
+	}
+}
+
 func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server and client")

@@ -70,6 +70,7 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 var companions = map[string][]string{
 	"tls-cert":            {"tls-key", "k"},
 	"tls-key":             {"tls-cert", "c"},
+	"tls-optional":        {"tls-cert", "c", "tls-key", "k"},
 	"admin-tls":           {"tls-cert", "c", "tls-key", "k"},
 	"tls-client-ca":       {"tls-cert", "c", "tls-key", "k"},
 	"output-limit":        {"max-value-bytes", "1MiB"},

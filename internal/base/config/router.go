@@ -128,7 +128,7 @@ func clusterSettings(r *Router) []*SettingOf[Router] {
 func frontRows() []*SettingOf[Router] {
 	names := []string{
 		"addr", "admin-addr", "allow-no-auth",
-		"auth-failures-per-minute", "tls-cert", "tls-key",
+		"auth-failures-per-minute", "tls-cert", "tls-key", "tls-optional",
 		"tls-client-ca", "tls-min-version", "debug-endpoints",
 		"max-value-bytes", "max-connections", "max-connections-per-address", "max-query-bytes", "max-pipeline-bytes",
 		"output-limit", "buffer-limit", "handshake-timeout", "frame-timeout", "write-timeout", "idle-timeout",

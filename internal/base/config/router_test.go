@@ -25,6 +25,7 @@ func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 var routerCompanions = map[string][]string{
 	"tls-cert":                {"--tls-key=k"},
 	"tls-key":                 {"--tls-cert=c"},
+	"tls-optional":            {"--tls-cert=c", "--tls-key=k"},
 	"tls-client-ca":           {"--tls-cert=c", "--tls-key=k"},
 	"output-limit":            {"--max-value-bytes=1MiB"},
 	"cluster-user":            {"--cluster-password-file=p"},

@@ -79,6 +79,7 @@ type Server struct {
 	AuthFailuresPerMinute int // per address, 0: no limit
 	TLSCert               string
 	TLSKey                string
+	TLSOptional           bool // the client ports also serve clients without TLS
 	TLSClientCA           string
 	TLSMinVersion         string // "1.2" or "1.3"
 	AdminTLS              bool   // AdminAddr serves HTTPS, with TLSCert

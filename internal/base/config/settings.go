@@ -359,13 +359,20 @@ func securitySettings(c *Server) []*Setting {
 		{
 			Name: "tls-cert", Example: "/etc/vegadb/server.crt",
 			Help:   "PEM certificate chain; turns on TLS for clients; reloaded when the file changes",
-			Detail: "Connections without TLS are then refused.",
+			Detail: "Connections without TLS are then rejected, unless `tls-optional` is set.",
 			value:  stringValue{&c.TLSCert, "file"},
 		},
 		{
 			Name: "tls-key", Example: "/etc/vegadb/server.key",
 			Help:  "PEM private key of tls-cert",
 			value: stringValue{&c.TLSKey, "file"},
+		},
+		{
+			Name: "tls-optional", Example: "true",
+			Help: "with tls-cert, also serve clients without TLS on the same ports",
+			Detail: "Use it to [turn on TLS without an outage](security.md#turn-on-tls-without-an-outage). " +
+				"It does not apply to `admin-addr` or `peer-addr`.",
+			value: boolValue{&c.TLSOptional},
 		},
 		{
 			Name: "tls-client-ca", Example: "/etc/vegadb/clients.crt",

@@ -127,6 +127,17 @@ func (c *Server) AdminScheme() string {
 	return "http://"
 }
 
+// ClientTLS describes the encryption of the client ports for a banner: "", or a phrase that starts with a comma.
+func (c *Server) ClientTLS() string {
+	switch {
+	case c.TLSOptional:
+		return ", with or without TLS"
+	case c.TLSCert != "":
+		return ", over TLS"
+	}
+	return ""
+}
+
 // AdminNames returns the host names that HTTP requests to AdminAddr may use.
 func (c *Server) AdminNames() []string {
 	names := splitList(c.AdminHosts)
@@ -171,6 +182,11 @@ func (c *Server) checkFront() error {
 		return errors.New("tls-cert and tls-key: give both or neither")
 	case c.TLSClientCA != "" && c.TLSCert == "":
 		return errors.New("tls-client-ca: needs tls-cert and tls-key, since only TLS carries client certificates")
+	case c.TLSOptional && c.TLSCert == "":
+		return errors.New("tls-optional: needs tls-cert and tls-key")
+	case c.TLSOptional && c.TLSClientCA != "":
+		return errors.New("tls-optional and tls-client-ca: give only one of them, " +
+			"because a client without TLS would bypass the certificate check")
 	case c.AdminTLS && c.TLSCert == "":
 		return errors.New("admin-tls: needs tls-cert and tls-key")
 	case c.MaxQueryBytes < request:

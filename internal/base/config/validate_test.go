@@ -98,6 +98,13 @@ func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
 		{"no directory in memory", func(c *Server) { c.DataDir, c.InMemory = "", true }, ""},
 		{"certificate without key", func(c *Server) { c.TLSCert = "c" }, "tls-key"},
 		{"key without certificate", func(c *Server) { c.TLSKey = "k" }, "tls-cert"},
+		{"optional TLS without a certificate", func(c *Server) { c.TLSOptional = true }, "tls-optional: needs"},
+		{"optional TLS with client certificates", func(c *Server) {
+			c.TLSCert = "c"
+			c.TLSKey = "k"
+			c.TLSClientCA = "ca"
+			c.TLSOptional = true
+		}, "bypass"},
 		{"client CA without TLS", func(c *Server) { c.TLSClientCA = "ca" }, "tls-client-ca"},
 		{"query smaller than value", func(c *Server) { c.MaxQueryBytes = c.MaxValueBytes }, "max-query-bytes"},
 		{"output smaller than value", func(c *Server) { c.OutputLimit = 1 << 20 }, "output-limit"},

@@ -48,11 +48,7 @@ func run(env *Env, s config.Router, from config.Origins) error {
 // writeBanner prints the addresses of the router and of the cluster.
 func writeBanner(w io.Writer, s *config.Router, r Router) {
 	fmt.Fprintf(w, "VegaDB router %s\n", version.Build())
-	protocols := "native protocol and RESP"
-	if s.Front.TLSCert != "" {
-		protocols += ", over TLS"
-	}
-	fmt.Fprintf(w, "  data     %s (%s)\n", r.Addr(), protocols)
+	fmt.Fprintf(w, "  data     %s (native protocol and RESP%s)\n", r.Addr(), s.Front.ClientTLS())
 	if a := r.AdminAddr(); a != "" {
 		fmt.Fprintf(w, "  admin    http://%s\n", a)
 	}

@@ -14,10 +14,7 @@ import (
 // writeBanner prints the addresses and the main settings of the server in a few lines.
 func writeBanner(w io.Writer, c config.Server, node Node) {
 	fmt.Fprintf(w, "VegaDB %s\n", vegadb.Build())
-	overTLS := ""
-	if c.TLSCert != "" {
-		overTLS = ", over TLS"
-	}
+	overTLS := c.ClientTLS()
 	fmt.Fprintf(w, "  data     %s (native protocol and RESP%s)\n", node.Addr(), overTLS)
 	if a := node.RedisClusterAddr(); a != "" {
 		fmt.Fprintf(w, "  cluster  %s (RESP%s, only for clients of Redis Cluster)\n", a, overTLS)

@@ -23,6 +23,7 @@
 // Other loops yield to Go's scheduler every few milliseconds (yield_linux.go).
 //
 // The loops also encrypt and decrypt; only a TLS handshake has a goroutine of its own (tls_linux.go).
+// With Options.TLSOptional, a connection counts as plain TCP until its first byte starts a handshake.
 //
 // Other systems use Streams: one goroutine that accepts, and a reader and a writer for each connection.
 //

@@ -10,6 +10,10 @@ import (
 // know how the text starts.
 const tlsRequired = "-ERR this port requires TLS: enable TLS in the client\r\n"
 
+// tlsFirstByte is the content type of a handshake record, with which every TLS connection begins (RFC 8446,
+// 5.1). Neither a RESP command nor the native protocol begins with this byte.
+const tlsFirstByte = 22
+
 // isPlaintext reports whether a handshake has failed because the client's first bytes are not TLS.
 func isPlaintext(err error) bool {
 	header, ok := errors.AsType[tls.RecordHeaderError](err)

@@ -21,6 +21,25 @@ type handshake struct {
 	started    bool // the client has sent something; only the loop uses it
 }
 
+// detectTLS peeks at the first byte of a connection, and starts the handshake if that byte belongs to TLS.
+// It returns false if nothing has arrived yet.
+func (c *conn) detectTLS() bool {
+	first := c.loop.records[:1]
+	n, err := rawIO(unix.SYS_RECVFROM, c.fd, first, unix.MSG_PEEK)
+	switch {
+	case err == unix.EAGAIN || err == unix.EINTR:
+		return false
+	case err != 0 || n == 0: // the caller's read sees the end of the connection too
+	case first[0] == tlsFirstByte:
+		c.startHandshake()
+	default:
+		c.plainClient = true
+		c.loop.opts.PlainClients.Add(1)
+	}
+	c.undetected = false
+	return true
+}
+
 // startHandshake begins TLS on a new connection.
 func (c *conn) startHandshake() {
 	l := c.loop

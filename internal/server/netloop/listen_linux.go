@@ -135,7 +135,8 @@ func (l *loop) adopt(fd int) {
 		return
 	}
 	l.conns[c.fd] = c
-	if l.opts.TLS != nil {
+	c.undetected = l.opts.TLS != nil && l.opts.TLSOptional
+	if l.opts.TLS != nil && !c.undetected {
 		c.startHandshake()
 	}
 }

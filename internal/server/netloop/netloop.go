@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
@@ -27,7 +28,7 @@ type Driver interface {
 // UnixPeer returns the address that stands for both ends of a connection to a Unix socket.
 func UnixPeer() netip.AddrPort { return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0) }
 
-// Options configure a Driver. Only Log and TLS may be nil.
+// Options configure a Driver. Only Log, TLS and, without TLSOptional, PlainClients may be nil.
 type Options struct {
 	Host Host
 	Log  Log // nil: no reply waits for a log
@@ -35,6 +36,10 @@ type Options struct {
 	SyncAlways bool
 	Network    network.Network
 	TLS        *tls.Config // nil: plain TCP
+	// TLSOptional makes a driver with TLS serve clients without TLS too. The first byte tells them apart.
+	TLSOptional bool
+	// PlainClients counts the open connections that TLSOptional has admitted without TLS.
+	PlainClients *atomic.Int64
 	// Settings has output-limit, buffer-limit, handshake-timeout, write-timeout and tcp-keepalive.
 	Settings *config.Live
 	// Buffers counts the memory of all connections against buffer-limit.

@@ -83,7 +83,8 @@ func (d *Streams) serve(raw net.Conn, remote, local netip.AddrPort) {
 		})
 	}
 	l := d.newConn(raw)
-	if d.opts.TLS != nil {
+	l.undetected = d.opts.TLS != nil && d.opts.TLSOptional
+	if d.opts.TLS != nil && !l.undetected {
 		l.conn = tls.Server(raw, d.opts.TLS)
 	}
 	ses, refusal := d.opts.Host.Accept(l, remote, local)

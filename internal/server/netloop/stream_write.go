@@ -94,7 +94,7 @@ func (l *streamConn) send(out []byte) bool {
 		if c.WriteTimeout > 0 {
 			l.raw.SetWriteDeadline(time.Now().Add(c.WriteTimeout))
 		}
-		n, err := l.conn.Write(out[:min(len(out), streamWriteBytes)])
+		n, err := l.currentConn().Write(out[:min(len(out), streamWriteBytes)])
 		if closedHere(err) || errors.Is(err, os.ErrDeadlineExceeded) {
 			return false
 		}
@@ -127,7 +127,7 @@ func (l *streamConn) fail() {
 
 // end closes the connection and removes it from the host after the reader has ended.
 func (l *streamConn) end() {
-	l.conn.Close()
+	l.currentConn().Close()
 	l.breakOff()
 	<-l.gone
 	d := l.driver

@@ -19,10 +19,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // selfSigned returns a certificate, and a pool that trusts it.
@@ -283,6 +285,31 @@ func TestTLS_ClientWithoutTLSIsToldSo(t *testing.T) {
 			}
 			socket.Close()
 		}
+	})
+}
+
+func TestTLS_OptionalServesBothKindsOfClientsAndCountsThePlainOnes(t *testing.T) {
+	var plainClients atomic.Int64
+	optional := func(o *Options) {
+		o.TLSOptional = true
+		o.PlainClients = &plainClients
+	}
+	onTLS(t, optional, func(t *testing.T, d Driver, addr netip.AddrPort) {
+		dial(t, addr).Close() // a probe
+		dial(t, addr)         // a silent client must not delay the others, or Stop
+		plain := dial(t, addr)
+		secure := tls.Client(dial(t, addr), trusting())
+		for range 2 {
+			echoes(t, plain)
+			echoes(t, secure)
+		}
+		io.WriteString(plain, "\x16") // only the first byte can start TLS
+		expect(t, plain, []byte("\x16"))
+		if got := plainClients.Load(); got != 1 {
+			t.Errorf("PlainClients = %d, want 1", got)
+		}
+		plain.Close()
+		suite.Eventually(t, "the plain client is no longer counted", func() bool { return plainClients.Load() == 0 })
 	})
 }
 

@@ -44,7 +44,10 @@ func (s *Service) MyRedisID() string {
 // viewOf returns the cluster as the client is shown it.
 func viewOf(s *frontEnd) clusterView {
 	self, _ := s.shared.Identity()
-	return clusterView{Topology: s.conn.RedisTopology(), Self: self, TLS: s.shared.TLS != nil}
+	return clusterView{
+		Topology: s.conn.RedisTopology(), Self: self,
+		TLS: s.shared.TLS != nil, TLSOptional: s.settings().TLSOptional,
+	}
 }
 
 // fromView returns the handler for a subcommand without arguments.

@@ -18,6 +18,8 @@ type clusterView struct {
 	Topology *wire.Topology
 	Self     string // id of the node that answers
 	TLS      bool   // the ports use TLS
+	// TLSOptional is set if the ports also serve clients without TLS.
+	TLSOptional bool
 }
 
 // redisNodeID converts a node's id to the form of Redis Cluster: 40 hexadecimal digits.
@@ -196,7 +198,6 @@ func (v clusterView) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master
 	host, _ := request.SplitAddress(n.Address)
 	role := "replica"
 	health := "online"
-	port := "port"
 	if master {
 		role = "master"
 	}
@@ -206,18 +207,20 @@ func (v clusterView) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master
 	case wire.StateJoining:
 		health = "loading"
 	}
-	if v.TLS {
-		port = "tls-port"
+	fields := []any{"id", redisNodeID(n.ID)}
+	if !v.TLS || v.TLSOptional {
+		fields = append(fields, "port", portOf(n.Address))
 	}
-	w.Pairs(
-		"id", redisNodeID(n.ID),
-		port, portOf(n.Address),
+	if v.TLS {
+		fields = append(fields, "tls-port", portOf(n.Address))
+	}
+	w.Pairs(append(fields,
 		"ip", host,
 		"endpoint", host,
 		"role", role,
 		"replication-offset", 0,
 		"health", health,
-	)
+	)...)
 }
 
 // WriteLinks lists the peers from which this node receives messages. Redis's statistics about each

@@ -135,6 +135,9 @@ func infoClients(s infoView, b *infoText) {
 	for _, protocol := range []string{"resp", "native", "unknown"} {
 		b.Add("clients_"+protocol, st.Connections[protocol])
 	}
+	if s.Live.Current().TLSOptional {
+		b.Add("clients_without_tls", s.PlainClients.Load())
+	}
 
 	var keys, streams int
 	if s.viaProxy {

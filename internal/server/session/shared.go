@@ -132,6 +132,7 @@ type Shared struct {
 	HotKeySampler    metrics.HotKeys
 	tracer           *metrics.Tracer // nil: no traces
 	InFlight         atomic.Int64    // requests whose replies are not in an output buffer yet
+	PlainClients     atomic.Int64    // connections without TLS that tls-optional has admitted
 	BlockedClients   atomic.Int64    // RESP clients that wait for keys
 	Unsent           atomic.Int64    // bytes of replies that wait, a part of buffers
 

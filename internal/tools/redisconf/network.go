@@ -94,7 +94,8 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 			plainLine.judge(NotNeeded, "with TLS, all ports need it")
 		} else {
 			plainLine.judge(NotPossible,
-				"with TLS, all ports need it: set port 0, and move these clients to port %s", secure)
+				"VegaDB has one client port: set port 0, and move these clients to port %s, "+
+					"where tls-optional can admit them without TLS", secure)
 			c.warn("Redis has the port %s without TLS, and VegaDB only %s with TLS", plain, secure)
 		}
 		return secure, c.convertTLS()
