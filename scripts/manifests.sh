@@ -11,4 +11,4 @@ render() {
 }
 
 render services.yaml disruptionbudget.yaml statefulset.yaml >"$1/vega.yaml"
-render backup.yaml >"$1/backup.yaml"
+render backup.yaml undo.yaml >"$1/backup.yaml"

@@ -26,6 +26,9 @@ spec:
     spec:
       backoffLimit: 3
       template:
+        metadata:
+          labels:
+            vegadb/client-of: vega
         spec:
           restartPolicy: Never
           enableServiceLinks: false
@@ -92,6 +95,9 @@ spec:
     spec:
       backoffLimit: 0 # a later attempt could overwrite newer writes
       template:
+        metadata:
+          labels:
+            vegadb/client-of: vega
         spec:
           restartPolicy: Never
           enableServiceLinks: false
@@ -150,3 +156,80 @@ spec:
                     exit 1
                   fi
                   exec vega-client restore "/backups/$BACKUP" $FLAGS
+---
+# Only a template for `kubectl create job --from`. It is suspended, its date never comes, and it names no moment.
+# A full undo needs memory for the data that it restores, which a server's pod cannot spare.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: vega-undo
+  labels:
+    app: vega
+spec:
+  schedule: "0 0 31 2 *"
+  suspend: true
+  jobTemplate:
+    spec:
+      backoffLimit: 0 # a later attempt could overwrite newer writes
+      template:
+        metadata:
+          labels:
+            vegadb/client-of: vega
+        spec:
+          restartPolicy: Never
+          enableServiceLinks: false
+          automountServiceAccountToken: false
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
+          volumes:
+            - {name: scratch, emptyDir: {}}
+            - name: secrets
+              projected:
+                defaultMode: 0440
+                sources:
+                  - secret:
+                      name: "vega"
+                      items:
+                        - {key: "ops.password", path: "ops.password"}
+                        - {key: "ca.crt", path: "ca.crt"}
+          containers:
+            - name: vega-client
+              image: "vegadb:latest"
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities:
+                  drop:
+                  - ALL
+                readOnlyRootFilesystem: true
+              resources:
+                limits:
+                  memory: 4Gi
+                requests:
+                  cpu: "1"
+                  memory: 4Gi
+              volumeMounts:
+                - {name: scratch, mountPath: /tmp}
+                - {name: secrets, mountPath: /secrets, readOnly: true}
+              env:
+                - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+                - {name: VEGA_USER, value: "ops"}
+                - {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}
+                - {name: VEGA_TLS_CA, value: /secrets/ca.crt}
+                - {name: VEGA_TLS_SERVER_NAME, value: vega.$(NAMESPACE).svc}
+                - {name: VEGA_ADDR, value: "vega:8342"}
+              command: [bash, -c]
+              args:
+                - |
+                  if [[ -z $FLAGS ]]; then
+                    echo "Nothing was undone. Set the variable FLAGS to the flags of vega-client undo, such as --before=ID."
+                    vega-client history
+                    exit 1
+                  fi
+                  set -f # a prefix may contain wildcards
+                  exec vega-client undo $FLAGS

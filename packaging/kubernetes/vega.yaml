@@ -94,6 +94,7 @@ spec:
             - --data-dir=/data
             - --addr=0.0.0.0:8342
             - --admin-addr=0.0.0.0:8343
+            - --admin-hosts=$(POD),vega,vega.$(NAMESPACE),vega.$(NAMESPACE).svc,vega.$(NAMESPACE).svc.cluster.local,vega-nodes,vega-nodes.$(NAMESPACE),vega-nodes.$(NAMESPACE).svc,vega-nodes.$(NAMESPACE).svc.cluster.local,$(POD).vega-nodes,$(POD).vega-nodes.$(NAMESPACE),$(POD).vega-nodes.$(NAMESPACE).svc,$(POD).vega-nodes.$(NAMESPACE).svc.cluster.local
             - --peer-addr=0.0.0.0:8344
             - --redis-cluster-addr=0.0.0.0:8345
             - --advertise-addr=$(POD).vega-nodes.$(NAMESPACE).svc:8342
@@ -141,9 +142,11 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /secrets, readOnly: true}
+            - {name: scratch, mountPath: /tmp} # for vega-client in `kubectl exec`
       volumes:
         - name: secrets
           secret: {secretName: vega, defaultMode: 0440}
+        - {name: scratch, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -34,6 +34,36 @@ renders $tls,metrics.serviceMonitor.enabled=true 'scheme: https'
 renders sentinel.enabled=true --sentinel-addr=0.0.0.0:26379
 renders backup.s3Url=s3://bucket/path,backup.existingSecret=aws '[backup, "s3://bucket/path"'
 renders topologySpread.topologyKey=topology.kubernetes.io/zone "labels['topology.kubernetes.io/zone']"
+renders $tls,tls.optional=true --tls-optional=true
+renders backup.enabled=false 'name: vega-undo'
+renders clusterDomain=example.test ',$(POD).vega-nodes.$(NAMESPACE).svc.example.test'
+renders global.imageRegistry=mirror,global.unknown=1,image.registry=host '"mirror/vegadb:latest"'
+renders global.imageRegistry=mirror,image.repository=host:5000/team/vegadb '"mirror/team/vegadb:latest"'
+renders 'global.imagePullSecrets={shared},imagePullSecrets[0].name=own' '- name: shared'
+renders 'extraContainers[0].name=sidecar,extraVolumes[0].name=cache' '- name: sidecar'
+renders networkPolicy.enabled=true 'policyTypes: [Ingress]'
+renders 'networkPolicy.egress[0].ports[0].port=443' 'policyTypes: [Ingress, Egress]'
+
+renders namespaceOverride=other,commonLabels.team=shop,networkPolicy.enabled=true,metrics.serviceMonitor.enabled=true other
+objects=$(grep -c '^kind: ' "$work/output")
+for line in '  namespace: "other"' '    team: shop'; do
+	(($(grep -cxF "$line" "$work/output") == objects)) || fail "not all $objects objects have $line"
+done
+
+# Aliases need different names and selectors, even if the release's name leaves no space for them.
+mkdir -p "$work/shop/charts"
+cp -r $chart "$work/shop/charts"
+echo '{"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [
+	{"name": "vegadb", "version": "*", "alias": "cache"}, {"name": "vegadb", "version": "*", "alias": "job_Queue"}]}' >"$work/shop/Chart.yaml"
+for release in vega "$(printf 'long%.0s' {1..13})"; do
+	helm template "$release" "$work/shop" --set "cache.${minimum//,/,cache.},job_Queue.${minimum//,/,job_Queue.}" >"$work/output"
+	for field in serviceName app.kubernetes.io/name; do
+		(($(grep -oE "$field: [a-z0-9-]+$" "$work/output" | sort -u | wc -l) == 2)) || fail "the aliases of $release lack two valid values of $field"
+	done
+done
+
+refuses resources.limit.memory=1Gi limit
+refuses networkPolicy.enable=true enable
 refuses auth.existingSecret= 'set auth.existingSecret'
 refuses image.repository= 'name the image'
 refuses tls.enabled=true tls.existingSecret

@@ -23,6 +23,7 @@ type manifests struct {
 	set      apps.StatefulSet
 	backup   batch.CronJob
 	restore  batch.CronJob
+	undo     batch.CronJob
 	services []core.Service
 	budget   policy.PodDisruptionBudget
 	claim    core.PersistentVolumeClaim
@@ -74,10 +75,8 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 	case "apps/v1 StatefulSet":
 		into = &m.set
 	case "batch/v1 CronJob":
-		into = &m.backup
-		if head.Metadata.Name == "vega-restore" {
-			into = &m.restore
-		}
+		jobs := map[string]any{"vega-backup": &m.backup, "vega-restore": &m.restore, "vega-undo": &m.undo}
+		into = jobs[head.Metadata.Name]
 	default:
 		t.Fatalf("%s: unexpected %+v", file, head)
 	}
@@ -120,8 +119,10 @@ func TestManifests_FitTogether(t *testing.T) {
 			t.Errorf("there are %d replicas, but: %s", *m.set.Spec.Replicas, arg)
 		}
 	}
-	if suspend := m.restore.Spec.Suspend; suspend == nil || !*suspend {
-		t.Error("the restore is not suspended")
+	for name, job := range map[string]batch.CronJob{"restore": m.restore, "undo": m.undo} {
+		if suspend := job.Spec.Suspend; suspend == nil || !*suspend {
+			t.Errorf("the %s job is not suspended", name)
+		}
 	}
 	backup := m.backup.Spec.JobTemplate.Spec.Template.Spec
 	if backup.Volumes[0].PersistentVolumeClaim.ClaimName != m.claim.Name {

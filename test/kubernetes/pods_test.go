@@ -135,7 +135,9 @@ func (p *pod) inside(command []string) []string {
 func (p *pod) mounted(text string) string {
 	for _, mount := range p.spec.Containers[0].VolumeMounts {
 		at := regexp.MustCompile(`(^|=)` + regexp.QuoteMeta(mount.MountPath) + `\b`)
-		text = at.ReplaceAllString(text, "${1}"+p.volume(mount.Name))
+		if at.MatchString(text) { // only once, because the result may begin with another mount's path
+			return at.ReplaceAllString(text, "${1}"+p.volume(mount.Name))
+		}
 	}
 	return text
 }

@@ -1,5 +1,12 @@
 # docs/kubernetes.md is the guide to this chart.
 
+# Shared with a parent chart and its other subcharts. Only here are unknown values accepted.
+global:
+  # Replaces image.registry, and a registry at the start of image.repository.
+  imageRegistry: ""
+  # Added to imagePullSecrets.
+  imagePullSecrets: []
+
 image:
   registry: ""
   # Required. No image is published, so build one and push it to your registry.
@@ -10,14 +17,27 @@ image:
 # Names of Secrets.
 imagePullSecrets: []
 
+# Replaces the chart's name or alias in names and selectors. It cannot change later.
+nameOverride: ""
 # The name of the Service and the StatefulSet. The default is RELEASE-vegadb, or RELEASE if that contains "vega".
+# For an alias, it is RELEASE-ALIAS.
 fullnameOverride: ""
 # Replaces the labels that select the server pods. It cannot change later.
 selectorLabels: {}
+# An existing namespace for all objects. The default is the release's namespace.
+namespaceOverride: ""
+# Labels for all objects and pods, except the data volumes.
+commonLabels: {}
+# The DNS suffix of the Kubernetes cluster. The admin port accepts the names that end with it.
+clusterDomain: cluster.local
 
 # The number of nodes: 1, or at least 3. Helm refuses a lower number until you have removed the extra nodes
 # from the cluster. The flag --no-hooks overrides that check.
 replicaCount: 3
+
+# Helm rejects an upgrade that would restart a ready pod while another one is down. To override that check, set
+# this to the revision in the error message. Later upgrades are checked again, even with --reuse-values.
+allowOutageInRevision: 0
 
 service:
   type: ClusterIP
@@ -42,7 +62,10 @@ tls:
   serverKey: server.key
   caPublicKey: ca.crt
   # Also use TLS between the nodes, with the keys peer.crt, peer.key and peers-ca.crt.
+  # Changing this on a running cluster requires a restart of all pods at once.
   peers: true
+  # Also serve clients without TLS on the same ports, so that they can switch one at a time.
+  optional: false
 
 # A port at which Sentinel clients find a node without a password. It serves no data.
 sentinel:
@@ -72,10 +95,19 @@ backup:
   storage:
     requestedSize: 20Gi
     className: ""
-  # For all of the chart's jobs.
+  # For all of the chart's jobs except undo.
   resources:
     requests: {cpu: 100m}
     limits: {memory: 256Mi}
+
+undo:
+  # For the job that runs a full undo. It must fit the data that it restores. The default is the servers' resources.
+  resources: {}
+
+# `enabled: true` creates a NetworkPolicy for the server pods, and so do rules under `ingress` or `egress`.
+# It admits the pods of the same namespace to all ports except the peer port. Your `ingress` rules replace that default.
+# The servers, the chart's jobs and DNS always remain allowed. `labels` and `annotations` apply to the policy itself.
+networkPolicy: {}
 
 metrics:
   # For the Prometheus Operator. With tls.enabled, it turns on HTTPS at the admin port.
@@ -112,6 +144,12 @@ podLabels: {}
 podAnnotations: {}
 affinity: {}
 priorityClassName: ""
+# In the formats of a pod's spec. The volume names data, secrets and scratch are taken.
+extraContainers: []
+extraInitContainers: []
+extraVolumes: []
+# Mounts of the server's container.
+extraVolumeMounts: []
 
 # For the server pods and the jobs. The security contexts meet the Pod Security Standard "restricted".
 nodeSelector: {}

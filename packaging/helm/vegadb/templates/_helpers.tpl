@@ -1,17 +1,59 @@
+{{/*
+`helm upgrade --reuse-values` keeps the defaults of the installed chart, so the templates must also work
+without the values that were added after 0.3.0.
+*/}}
+
+{{/* "vegadb", or the alias that a parent chart has given to this one. */}}
+{{- define "vegadb.chartName" -}}
+{{- .Values.nameOverride | default .Chart.Name | lower | replace "_" "-" -}}
+{{- end -}}
+
+{{/* The default name of a database that has no alias. Release 0.3.0 also used it for aliases. */}}
+{{- define "vegadb.unaliasedName" -}}
+{{- $name := contains "vega" .Release.Name | ternary .Release.Name (print .Release.Name "-vegadb") -}}
+{{- $name | trunc 44 | trimSuffix "-" -}}
+{{- end -}}
+
 {{/* A CronJob's name may have 52 characters, and "-restore" takes 8 of them. */}}
 {{- define "vegadb.name" -}}
-{{- $name := contains "vega" .Release.Name | ternary .Release.Name (print .Release.Name "-vegadb") -}}
-{{- .Values.fullnameOverride | default $name | trunc 44 | trimSuffix "-" -}}
+{{- $chart := include "vegadb.chartName" . -}}
+{{- $name := print .Release.Name "-" $chart -}}
+{{- if eq $chart "vegadb" -}}
+  {{- $name = include "vegadb.unaliasedName" . -}}
+{{- else if gt (len $name) 44 -}}
+  {{- /* Truncation alone could give two aliases the same name. */ -}}
+  {{- $name = print (trunc 35 $name) "-" (sha256sum $name | trunc 8) -}}
+{{- end -}}
+{{- .Values.fullnameOverride | default $name | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "vegadb.namespace" -}}
+{{- .Values.namespaceOverride | default .Release.Namespace -}}
 {{- end -}}
 
 {{/* The pods of jobs must not have these labels, or the Services would send clients to them. */}}
-{{- define "vegadb.labels" -}}
-{{- $standard := dict "app.kubernetes.io/name" "vegadb" "app.kubernetes.io/instance" .Release.Name -}}
+{{- define "vegadb.selector" -}}
+{{- $chart := include "vegadb.chartName" . -}}
+{{- $standard := dict "app.kubernetes.io/name" $chart "app.kubernetes.io/instance" .Release.Name -}}
 {{- .Values.selectorLabels | default $standard | toYaml -}}
 {{- end -}}
 
+{{/* The labels of every object. A common label cannot replace a label of the selector. */}}
+{{- define "vegadb.labels" -}}
+{{- merge (include "vegadb.selector" . | fromYaml) (.Values.commonLabels | default dict) | toYaml -}}
+{{- end -}}
+
+{{/* The labels of a job's pod. The network policy admits it by the label vegadb/client-of. */}}
+{{- define "vegadb.jobLabels" -}}
+{{- $labels := merge (dict "vegadb/client-of" (include "vegadb.name" .)) (.Values.commonLabels | default dict) -}}
+{{- range $key, $_ := include "vegadb.selector" . | fromYaml -}}
+  {{- $labels = omit $labels $key -}}
+{{- end -}}
+{{- toYaml $labels -}}
+{{- end -}}
+
 {{- define "vegadb.metadata" -}}
-namespace: {{ .Release.Namespace | quote }}
+namespace: {{ include "vegadb.namespace" . | quote }}
 labels: {{- include "vegadb.labels" . | nindent 2 }}
 {{- end -}}
 
@@ -35,6 +77,20 @@ list is an object even if it has no items. Helm itself needs the right to list S
 {{- end -}}
 {{- end -}}
 
+{{/* All DNS names of a pod and its Services. The admin port rejects requests for other names. */}}
+{{- define "vegadb.adminHosts" -}}
+{{- $name := include "vegadb.name" . -}}
+{{- $domain := .Values.clusterDomain | default "cluster.local" -}}
+$(POD)
+{{- range list $name (print $name "-nodes") (print "$(POD)." $name "-nodes") -}}
+,{{ . }},{{ . }}.$(NAMESPACE),{{ . }}.$(NAMESPACE).svc,{{ . }}.$(NAMESPACE).svc.{{ $domain }}
+{{- end -}}
+{{- /* The flag would hide this variable. */ -}}
+{{- range .Values.extraEnv -}}
+  {{- if eq .name "VEGA_ADMIN_HOSTS" }},{{ .value | default "$(VEGA_ADMIN_HOSTS)" }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "vegadb.claimSpec" -}}
 accessModes: [ReadWriteOnce]
 resources: {requests: {storage: {{ .requestedSize }}}}
@@ -51,11 +107,12 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- with .Values.serviceAccount.name }}
 serviceAccountName: {{ quote . }}
 {{- end }}
-{{- with .Values.imagePullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ quote . }}
-  {{- end }}
+{{- $pullSecrets := list }}
+{{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) }}
+  {{- $pullSecrets = append $pullSecrets (kindIs "map" . | ternary . (dict "name" .)) }}
+{{- end }}
+{{- with uniq $pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
@@ -69,7 +126,13 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- define "vegadb.container" -}}
 {{- $image := .Values.image -}}
 {{- $repository := required "name the image: --set image.repository=REGISTRY/vegadb,image.tag=TAG" $image.repository -}}
-image: "{{ with $image.registry }}{{ . }}/{{ end }}{{ $repository }}
+{{- $registry := $image.registry -}}
+{{- with (.Values.global).imageRegistry -}}
+  {{- /* It also replaces a registry that is part of the repository. */ -}}
+  {{- $registry = . -}}
+  {{- $repository = regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "" -}}
+{{- end -}}
+image: "{{ with $registry }}{{ . }}/{{ end }}{{ $repository }}
 {{- if not (base $repository | contains ":") }}:{{ $image.tag | default .Chart.AppVersion | toJson | trimAll "\"" }}{{ end }}"
 {{- with $image.pullPolicy }}
 imagePullPolicy: {{ . }}
@@ -138,4 +201,42 @@ securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
             {{- end }}
       {{- end }}
   {{- end }}
+{{- end -}}
+
+{{/*
+The pod template of a job. It ends inside the container, so that the caller can add the command.
+Arguments: the context, the container's resources, and "backups" if the job needs access to them.
+*/}}
+{{- define "vegadb.jobPod" -}}
+{{- $resources := index . 1 -}}
+{{- $needsBackups := has "backups" (rest .) -}}
+{{- with first . -}}
+{{- $needsClaim := and $needsBackups (not .Values.backup.s3Url) -}}
+metadata:
+  labels: {{- include "vegadb.jobLabels" . | nindent 4 }}
+spec:
+  restartPolicy: Never
+  {{- include "vegadb.pod" . | nindent 2 }}
+  volumes:
+    {{- if $needsClaim }}
+    - {name: backups, persistentVolumeClaim: {claimName: {{ include "vegadb.name" . }}-backups}}
+    {{- end }}
+    - {name: scratch, emptyDir: {}}
+    {{- include "vegadb.secretsVolume" (list . "client") | nindent 4 }}
+  containers:
+    - name: vega-client
+      {{- include "vegadb.container" . | nindent 6 }}
+      resources: {{- toYaml $resources | nindent 8 }}
+      volumeMounts:
+        - {name: scratch, mountPath: /tmp}
+        {{- if $needsClaim }}
+        - {name: backups, mountPath: /backups}
+        {{- end }}
+        - {name: secrets, mountPath: /secrets, readOnly: true}
+      {{- if and $needsBackups .Values.backup.existingSecret }}
+      envFrom: [{secretRef: {name: {{ quote .Values.backup.existingSecret }}}}]
+      {{- end }}
+      env: {{- include "vegadb.clientEnv" . | nindent 8 }}
+        - {name: VEGA_ADDR, value: "{{ include "vegadb.name" . }}:{{ .Values.service.port }}"}
+{{- end -}}
 {{- end -}}

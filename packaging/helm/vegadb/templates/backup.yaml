@@ -1,31 +1,3 @@
-{{- /* The pod of a backup or a restore. It ends inside the container, so that the caller can add the command. */ -}}
-{{- define "vegadb.backupPod" -}}
-{{- $backup := .Values.backup -}}
-restartPolicy: Never
-{{ include "vegadb.pod" . }}
-volumes:
-  {{- if not $backup.s3Url }}
-  - {name: backups, persistentVolumeClaim: {claimName: {{ include "vegadb.name" . }}-backups}}
-  {{- end }}
-  - {name: scratch, emptyDir: {}}
-  {{- include "vegadb.secretsVolume" (list . "client") | nindent 2 }}
-containers:
-  - name: vega-client
-    {{- include "vegadb.container" . | nindent 4 }}
-    resources: {{- toYaml $backup.resources | nindent 6 }}
-    volumeMounts:
-      - {name: scratch, mountPath: /tmp}
-      {{- if not $backup.s3Url }}
-      - {name: backups, mountPath: /backups}
-      {{- end }}
-      - {name: secrets, mountPath: /secrets, readOnly: true}
-    {{- with $backup.existingSecret }}
-    envFrom: [{secretRef: {name: {{ quote . }}}}]
-    {{- end }}
-    env: {{- include "vegadb.clientEnv" . | nindent 6 }}
-      - {name: VEGA_ADDR, value: "{{ include "vegadb.name" . }}:{{ .Values.service.port }}"}
-{{- end -}}
-
 {{- if .Values.backup.enabled -}}
 {{- $name := include "vegadb.name" . -}}
 {{- $place := .Values.backup.s3Url | default "/backups" | trimSuffix "/" -}}
@@ -42,8 +14,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
-      template:
-        spec: {{- include "vegadb.backupPod" . | nindent 10 }}
+      template: {{- include "vegadb.jobPod" (list . .Values.backup.resources "backups") | nindent 8 }}
               command: [vega-client]
               args: [backup, {{ quote $place }}, --keep={{ .Values.backup.keep }}]
 ---
@@ -59,8 +30,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 0 # a later attempt could overwrite newer writes
-      template:
-        spec: {{- include "vegadb.backupPod" . | nindent 10 }}
+      template: {{- include "vegadb.jobPod" (list . .Values.backup.resources "backups") | nindent 8 }}
               command: [bash, -c]
               args:
                 - |
@@ -73,7 +43,7 @@ spec:
                   fi
                   exec vega-client restore "{{ $place }}/$BACKUP" $FLAGS
 {{- $claim := print $name "-backups" }}
-{{- if not (or .Values.backup.s3Url (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim)) }}
+{{- if not (or .Values.backup.s3Url (lookup "v1" "PersistentVolumeClaim" (include "vegadb.namespace" .) $claim)) }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -7,5 +7,5 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "vegadb.labels" . | nindent 6 }}
+    matchLabels: {{- include "vegadb.selector" . | nindent 6 }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- $auth := .Values.auth -}}
+{{- $namespace := include "vegadb.namespace" . -}}
 {{- $name := include "vegadb.secretName" . -}}
 {{- if and $auth.usersKey (not $auth.existingSecret) -}}
   {{- fail "auth.usersKey needs auth.existingSecret" -}}
@@ -9,7 +10,7 @@
 
 {{- /* A missing key would only show as a pod that never starts. A whole Secret may still be created later. */ -}}
 {{- range $secret, $keys := include "vegadb.secretKeys" (list . "server") | fromYaml -}}
-  {{- $data := (lookup "v1" "Secret" $.Release.Namespace $secret).data -}}
+  {{- $data := (lookup "v1" "Secret" $namespace $secret).data -}}
   {{- range $keys -}}
     {{- if and $data (not (get $data .)) -}}
       {{- fail (printf "add the key %s to the Secret %s: `helm show values` describes it under auth or tls" . $secret) -}}
@@ -17,11 +18,11 @@
   {{- end -}}
 {{- end -}}
 
-{{- if not (or $auth.existingSecret (lookup "v1" "Secret" .Release.Namespace $name)) -}}
+{{- if not (or $auth.existingSecret (lookup "v1" "Secret" $namespace $name)) -}}
 {{- if not (include "vegadb.connected" .) -}}
   {{- fail "set auth.existingSecret, or use --dry-run=server: without access to the cluster, each rendering would generate another password" -}}
 {{- end -}}
-{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (include "vegadb.name" .) -}}
+{{- if lookup "apps/v1" "StatefulSet" $namespace (include "vegadb.name" .) -}}
   {{- fail (printf "the Secret %s is missing, and an upgrade never changes the password: restore it, or set auth.existingSecret" $name) -}}
 {{- end -}}
 # A hook is not part of the release, so no upgrade, rollback or uninstall touches this Secret.

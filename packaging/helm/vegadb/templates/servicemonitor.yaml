@@ -1,8 +1,9 @@
 {{- $monitor := .Values.metrics.serviceMonitor -}}
 {{- if $monitor.enabled -}}
 {{- $name := include "vegadb.name" . -}}
+{{- $namespace := include "vegadb.namespace" . -}}
 {{- $secret := $monitor.existingSecret | default (include "vegadb.secretName" .) -}}
-{{- $data := (lookup "v1" "Secret" .Release.Namespace $secret).data -}}
+{{- $data := (lookup "v1" "Secret" $namespace $secret).data -}}
 {{- if and $data (not $data.username) -}}
   {{- fail (printf "add the key username to the Secret %s: Prometheus needs it to log in" $secret) -}}
 {{- end -}}
@@ -10,11 +11,11 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ $name }}
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ quote $namespace }}
   labels: {{- merge (dict) $monitor.extraLabels (include "vegadb.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   selector:
-    matchLabels: {{- include "vegadb.labels" . | nindent 6 }}
+    matchLabels: {{- include "vegadb.selector" . | nindent 6 }}
   endpoints:
     - port: admin
       interval: {{ $monitor.interval }}
@@ -29,7 +30,7 @@ spec:
       {{- if .Values.tls.enabled }}
       scheme: https
       tlsConfig:
-        serverName: {{ $name }}.{{ .Release.Namespace }}.svc
+        serverName: {{ $name }}.{{ $namespace }}.svc
         ca: {secret: {name: {{ quote .Values.tls.existingSecret }}, key: {{ quote .Values.tls.caPublicKey }}}}
       {{- end }}
 {{- end }}

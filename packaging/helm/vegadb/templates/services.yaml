@@ -18,7 +18,7 @@ spec:
   {{- with .Values.service.type }}
   type: {{ . }}
   {{- end }}
-  selector: {{- include "vegadb.labels" . | nindent 4 }}
+  selector: {{- include "vegadb.selector" . | nindent 4 }}
   ports: {{- include "vegadb.clientPorts" . | nindent 4 }}
 ---
 # A DNS name for each pod. A node needs the names of the others before it is ready.
@@ -30,7 +30,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "vegadb.labels" . | nindent 4 }}
+  selector: {{- include "vegadb.selector" . | nindent 4 }}
   ports: {{- include "vegadb.clientPorts" . | nindent 4 }}
     - {name: admin, port: 8343}
     - {name: peers, port: 8344}

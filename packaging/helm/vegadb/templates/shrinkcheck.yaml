@@ -11,7 +11,7 @@ So it always gets the job, and continues if no node answers.
 {{- if include "vegadb.connected" . -}}
   {{- $actions = list "rollback" -}}
 {{- end -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- with lookup "apps/v1" "StatefulSet" (include "vegadb.namespace" .) $name -}}
   {{- $current := max .spec.replicas (dig "metadata" "annotations" "vegadb/replica-count" 0 .) -}}
   {{- if lt $count $current -}}
     {{- $actions = append $actions "upgrade" -}}
@@ -32,6 +32,8 @@ spec:
   backoffLimit: 0
   ttlSecondsAfterFinished: 3600
   template:
+    metadata:
+      labels: {{- include "vegadb.jobLabels" $ | nindent 8 }}
     spec:
       restartPolicy: Never
       {{- include "vegadb.pod" $ | nindent 6 }}

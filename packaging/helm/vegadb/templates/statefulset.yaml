@@ -1,3 +1,4 @@
+{{- define "vegadb.serverPod" -}}
 {{- $name := include "vegadb.name" . -}}
 {{- $host := printf "$(POD).%s-nodes.$(NAMESPACE).svc" $name -}}
 {{- $port := .Values.service.port -}}
@@ -5,6 +6,135 @@
 {{- $adminTLS := and $tls.enabled .Values.metrics.serviceMonitor.enabled -}}
 {{- $scheme := $adminTLS | ternary "HTTPS" "HTTP" -}}
 {{- $byZone := eq .Values.topologySpread.topologyKey "topology.kubernetes.io/zone" -}}
+{{ include "vegadb.pod" . }}
+{{- with .Values.affinity }}
+affinity: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+terminationGracePeriodSeconds: 30 # the node transfers its leaderships and flushes its log
+topologySpreadConstraints:
+  - maxSkew: 1
+    whenUnsatisfiable: DoNotSchedule
+    {{- toYaml .Values.topologySpread | nindent 4 }}
+    labelSelector:
+      matchLabels: {{- include "vegadb.selector" . | nindent 8 }}
+{{- with .Values.extraInitContainers }}
+initContainers: {{- toYaml . | nindent 2 }}
+{{- end }}
+containers:
+  - name: vega-server
+    {{- include "vegadb.container" . | nindent 4 }}
+    {{- if $byZone }}
+    # A pod without the label of its zone falls back to its machine.
+    command: [bash, -c, 'VEGA_ZONE=${ZONE:-$VEGA_ZONE} exec vega-server "$@"', vega-server]
+    {{- else }}
+    command: [vega-server]
+    {{- end }}
+    args:
+      - --data-dir=/data
+      - --addr=0.0.0.0:{{ $port }}
+      - --admin-addr=0.0.0.0:8343
+      - --admin-hosts={{ include "vegadb.adminHosts" . }}
+      - --peer-addr=0.0.0.0:8344
+      - --redis-cluster-addr=0.0.0.0:{{ add $port 3 }}
+      - --advertise-addr={{ $host }}:{{ $port }}
+      - --advertise-peer-addr={{ $host }}:8344
+      - --advertise-redis-cluster-addr={{ $host }}:{{ add $port 3 }}
+      {{- if gt (int .Values.replicaCount) 1 }}
+      - --join={{ include "vegadb.seeds" (list . 8344) }}
+      {{- end }}
+      {{- with .Values.auth.usersKey }}
+      - --users-file=/secrets/{{ . }}
+      {{- end }}
+      {{- if $tls.enabled }}
+      - --tls-cert=/secrets/{{ $tls.serverPublicKey }}
+      - --tls-key=/secrets/{{ $tls.serverKey }}
+      {{- end }}
+      {{- if and $tls.enabled $tls.optional }}
+      - --tls-optional=true
+      {{- end }}
+      {{- if and $tls.enabled $tls.peers }}
+      - --peer-tls-cert=/secrets/peer.crt
+      - --peer-tls-key=/secrets/peer.key
+      - --peer-tls-ca=/secrets/peers-ca.crt
+      {{- else }}
+      - --cluster-secret-file=/secrets/cluster-secret
+      {{- end }}
+      {{- if $adminTLS }}
+      - --admin-tls=true
+      {{- end }}
+      {{- if .Values.sentinel.enabled }}
+      - --sentinel-addr=0.0.0.0:{{ .Values.sentinel.port }}
+      - --sentinel-names={{ .Values.sentinel.masterSet }}
+      {{- end }}
+      - --log-format=json
+      {{- range .Values.extraArgs }}
+      - {{ quote . }}
+      {{- end }}
+    env:
+      - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+      - {name: VEGA_ZONE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+      {{- if $byZone }}
+      - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+      {{- end }}
+      {{- if not .Values.auth.usersKey }}
+      - {name: VEGA_REQUIREPASS, valueFrom: {secretKeyRef: {{ include "vegadb.passwordRef" . }}}}
+      {{- end }}
+      {{- include "vegadb.clientEnv" . | nindent 6 }}
+      - {name: VEGA_ADDR, value: "127.0.0.1:{{ $port }}"} # for vega-client in `kubectl exec`
+      {{- with .Values.extraEnv }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+    ports:
+      - {name: clients, containerPort: {{ $port }}}
+      - {name: admin, containerPort: 8343}
+      - {name: peers, containerPort: 8344}
+      - {name: redis-cluster, containerPort: {{ add $port 3 }}}
+      {{- if .Values.sentinel.enabled }}
+      - {name: sentinel, containerPort: {{ .Values.sentinel.port }}}
+      {{- end }}
+    livenessProbe:
+      httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
+      periodSeconds: 10
+      timeoutSeconds: 5
+      failureThreshold: 6
+    readinessProbe:
+      httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
+      periodSeconds: 2
+      timeoutSeconds: 2
+    # New connections keep arriving until every machine has taken the pod out of the Service.
+    lifecycle: {preStop: {exec: {command: [sleep, "3"]}}}
+    resources: {{- toYaml .Values.resources | nindent 6 }}
+    volumeMounts:
+      - {name: data, mountPath: /data}
+      - {name: secrets, mountPath: /secrets, readOnly: true}
+      - {name: scratch, mountPath: /tmp} # for vega-client in `kubectl exec`
+      {{- with .Values.extraVolumeMounts }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+  {{- with .Values.extraContainers }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 2 }}
+  - {name: scratch, emptyDir: {}}
+  {{- with .Values.extraVolumes }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end -}}
+
+{{- $name := include "vegadb.name" . -}}
+{{- $pod := include "vegadb.serverPod" . -}}
+{{- $labels := merge (include "vegadb.selector" . | fromYaml) .Values.podLabels (include "vegadb.labels" . | fromYaml) -}}
+{{- $annotations := merge (dict) .Values.podAnnotations -}}
+{{- if include "vegadb.connected" . -}}
+  {{- /* The checksum tells the next upgrade which pods it would restart. */ -}}
+  {{- $checksum := list $labels $annotations (fromYaml $pod) | toJson | sha256sum -}}
+  {{- $_ := set $annotations "vegadb/checksum" $checksum -}}
+  {{- include "vegadb.checkIdentity" . -}}
+  {{- include "vegadb.checkRestart" (list . $checksum) -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -20,112 +150,14 @@ spec:
   podManagementPolicy: Parallel # no node is ready without a majority
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
-    matchLabels: {{- include "vegadb.labels" . | nindent 6 }}
+    matchLabels: {{- include "vegadb.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "vegadb.labels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
-      {{- with .Values.podAnnotations }}
+      labels: {{- toYaml $labels | nindent 8 }}
+      {{- with $annotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
-    spec:
-      {{- include "vegadb.pod" . | nindent 6 }}
-      {{- with .Values.affinity }}
-      affinity: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      terminationGracePeriodSeconds: 30 # the node transfers its leaderships and flushes its log
-      topologySpreadConstraints:
-        - maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          {{- toYaml .Values.topologySpread | nindent 10 }}
-          labelSelector:
-            matchLabels: {{- include "vegadb.labels" . | nindent 14 }}
-      containers:
-        - name: vega-server
-          {{- include "vegadb.container" . | nindent 10 }}
-          {{- if $byZone }}
-          # A pod without the label of its zone falls back to its machine.
-          command: [bash, -c, 'VEGA_ZONE=${ZONE:-$VEGA_ZONE} exec vega-server "$@"', vega-server]
-          {{- else }}
-          command: [vega-server]
-          {{- end }}
-          args:
-            - --data-dir=/data
-            - --addr=0.0.0.0:{{ $port }}
-            - --admin-addr=0.0.0.0:8343
-            - --peer-addr=0.0.0.0:8344
-            - --redis-cluster-addr=0.0.0.0:{{ add $port 3 }}
-            - --advertise-addr={{ $host }}:{{ $port }}
-            - --advertise-peer-addr={{ $host }}:8344
-            - --advertise-redis-cluster-addr={{ $host }}:{{ add $port 3 }}
-            {{- if gt (int .Values.replicaCount) 1 }}
-            - --join={{ include "vegadb.seeds" (list . 8344) }}
-            {{- end }}
-            {{- with .Values.auth.usersKey }}
-            - --users-file=/secrets/{{ . }}
-            {{- end }}
-            {{- if $tls.enabled }}
-            - --tls-cert=/secrets/{{ $tls.serverPublicKey }}
-            - --tls-key=/secrets/{{ $tls.serverKey }}
-            {{- end }}
-            {{- if and $tls.enabled $tls.peers }}
-            - --peer-tls-cert=/secrets/peer.crt
-            - --peer-tls-key=/secrets/peer.key
-            - --peer-tls-ca=/secrets/peers-ca.crt
-            {{- else }}
-            - --cluster-secret-file=/secrets/cluster-secret
-            {{- end }}
-            {{- if $adminTLS }}
-            - --admin-tls=true
-            {{- end }}
-            {{- if .Values.sentinel.enabled }}
-            - --sentinel-addr=0.0.0.0:{{ .Values.sentinel.port }}
-            - --sentinel-names={{ .Values.sentinel.masterSet }}
-            {{- end }}
-            - --log-format=json
-            {{- range .Values.extraArgs }}
-            - {{ quote . }}
-            {{- end }}
-          env:
-            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: VEGA_ZONE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-            {{- if $byZone }}
-            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
-            {{- end }}
-            {{- if not .Values.auth.usersKey }}
-            - {name: VEGA_REQUIREPASS, valueFrom: {secretKeyRef: {{ include "vegadb.passwordRef" . }}}}
-            {{- end }}
-            {{- include "vegadb.clientEnv" . | nindent 12 }}
-            - {name: VEGA_ADDR, value: "127.0.0.1:{{ $port }}"} # for vega-client in `kubectl exec`
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-          ports:
-            - {name: clients, containerPort: {{ $port }}}
-            - {name: admin, containerPort: 8343}
-            - {name: peers, containerPort: 8344}
-            - {name: redis-cluster, containerPort: {{ add $port 3 }}}
-            {{- if .Values.sentinel.enabled }}
-            - {name: sentinel, containerPort: {{ .Values.sentinel.port }}}
-            {{- end }}
-          livenessProbe:
-            httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
-            periodSeconds: 2
-            timeoutSeconds: 2
-          # New connections keep arriving until every machine has taken the pod out of the Service.
-          lifecycle: {preStop: {exec: {command: [sleep, "3"]}}}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: secrets, mountPath: /secrets, readOnly: true}
-      volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 8 }}
+    spec: {{- nindent 6 $pod }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {{- include "vegadb.claimSpec" .Values.dataStorage | nindent 8 }}

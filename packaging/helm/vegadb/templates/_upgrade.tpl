@@ -1,0 +1,73 @@
+{{/*
+These checks fail an upgrade before it changes anything. They need `lookup`, so they do not protect a
+rollback or a tool that only renders the chart.
+*/}}
+
+{{/* Rejects an upgrade that would separate the Services from the existing pods and their data. */}}
+{{- define "vegadb.checkIdentity" -}}
+{{- $name := include "vegadb.name" . -}}
+{{- $namespace := include "vegadb.namespace" . -}}
+{{- $pin := "If release 0.3.0 installed this chart under an alias, set nameOverride=vegadb for that alias" -}}
+{{- with lookup "apps/v1" "StatefulSet" $namespace $name -}}
+  {{- /* Kubernetes would reject the StatefulSet too, but only after Helm has changed the Services. */ -}}
+  {{- $selector := .spec.selector.matchLabels -}}
+  {{- if ne (toJson $selector) (include "vegadb.selector" $ | fromYaml | toJson) -}}
+    {{- fail (printf "the selector of the StatefulSet %s cannot change from %s. %s" $name (toJson $selector) $pin) -}}
+  {{- end -}}
+{{- else -}}
+  {{- $oldName := include "vegadb.unaliasedName" . -}}
+  {{- $old := lookup "apps/v1" "StatefulSet" $namespace $oldName -}}
+  {{- $ownRelease := eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $old) .Release.Name -}}
+  {{- $fromOldChart := not (dig "spec" "template" "metadata" "annotations" "vegadb/checksum" "" $old) -}}
+  {{- if and $ownRelease $fromOldChart (not .Values.fullnameOverride) -}}
+    {{- $advice := printf "%s. To add another database, set its fullnameOverride" $pin -}}
+    {{- fail (printf "this upgrade could replace the database %s with the empty %s. %s" $oldName $name $advice) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Rejects an upgrade that would stop a ready pod while another pod is down. With three copies of each key, two
+missing pods can cost a partition its majority, however large the cluster is.
+
+Kubernetes replaces outdated pods from the highest number to the lowest, and waits for each one to become
+ready, but ignores the pods with lower numbers. So an upgrade is safe if it reaches every pod that is down
+before it restarts a ready one. That includes the upgrade that repairs a failed rollout. If most pods are
+down, there is no majority left to protect.
+
+Arguments: the context, and the checksum of the new pod template.
+*/}}
+{{- define "vegadb.checkRestart" -}}
+{{- $checksum := last . -}}
+{{- with first . -}}
+{{- $name := include "vegadb.name" . -}}
+{{- $namespace := include "vegadb.namespace" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" $namespace $name -}}
+{{- $count := min .Values.replicaCount (dig "spec" "replicas" 0 $set) | int -}}
+{{- $changesPods := ne $checksum (dig "spec" "template" "metadata" "annotations" "vegadb/checksum" "" $set) -}}
+{{- $overridden := eq (int .Values.allowOutageInRevision) .Release.Revision -}}
+{{- if and (ge $count 3) $changesPods (not $overridden) -}}
+  {{- $down := list -}}
+  {{- $conflict := "" -}}
+  {{- range until $count -}}
+    {{- $podName := printf "%s-%d" $name . -}}
+    {{- $pod := lookup "v1" "Pod" $namespace $podName -}}
+    {{- $ready := false -}}
+    {{- range dig "status" "conditions" list $pod -}}
+      {{- $ready = or $ready (and (eq .type "Ready") (eq .status "True")) -}}
+    {{- end -}}
+    {{- $outdated := ne $checksum (dig "metadata" "annotations" "vegadb/checksum" "" $pod) -}}
+    {{- if or (not $ready) $pod.metadata.deletionTimestamp -}}
+      {{- $down = append $down $podName -}}
+    {{- else if and $outdated $down -}}
+      {{- $conflict = printf "restart %s while these pods are not ready: %s" $podName (join ", " $down) -}}
+    {{- end -}}
+  {{- end -}}
+  {{- $hasMajority := lt (mul 2 (len $down)) $count -}}
+  {{- if and $conflict $hasMajority -}}
+    {{- $override := printf "To accept an outage, set allowOutageInRevision=%d" .Release.Revision -}}
+    {{- fail (printf "this upgrade would %s. That can stop the cluster, so repair them first. %s" $conflict $override) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
