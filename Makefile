@@ -174,8 +174,9 @@ test-packaging: lint-chart ## the release, the alerts in a real Prometheus, ever
 	$(GO) -C test/kubernetes test -count=1 -timeout 30m ./...
 
 .PHONY: test-kubernetes
-test-kubernetes: $(KUBE_TOOLS)/bin/helm ## the Helm chart under a checked load, in a new namespace of a cluster with three machines (CONTEXT=kind-kind IMAGE=vegadb:test; micromamba)
-	PATH="$(KUBE_TOOLS)/bin:$$PATH" test/kubernetes/run.sh
+test-kubernetes: $(KUBE_TOOLS)/bin/helm ## the Helm chart under a checked load, in new namespaces of a cluster with three machines (CONTEXT=kind-kind IMAGE=vegadb:test; micromamba)
+	PATH="$(KUBE_TOOLS)/bin:$$PATH" FROM=$(FROM) test/kubernetes/run.sh
+	PATH="$(KUBE_TOOLS)/bin:$$PATH" FROM=$(FROM) test/kubernetes/aliases.sh
 
 # Real servers to compare with. The recorded scripts are those of Redis 7.2.
 $(REDIS)/bin/redis-server:

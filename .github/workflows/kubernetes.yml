@@ -17,6 +17,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # for the chart of the last release
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"

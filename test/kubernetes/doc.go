@@ -7,5 +7,6 @@
 // paths of volumes are replaced. The test does what the controllers do: it starts pods in any
 // order, replaces them one by one and gives them new addresses.
 //
-// The scripts in this folder test the Helm chart: lint.sh without a cluster, and run.sh on a real one.
+// The scripts in this folder test the Helm chart: lint.sh without a cluster, and run.sh and aliases.sh on
+// a real one.
 package kubernetes

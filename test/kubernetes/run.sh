@@ -1,45 +1,19 @@
 #!/usr/bin/env bash
-# Tests the Helm chart on a real Kubernetes (`make test-kubernetes`), in a new namespace that it deletes afterwards.
-# The cluster needs three machines, and volumes for claims without a storage class.
-#
-#   CONTEXT                  the cluster, as named in your kubeconfig. The current context is never used
-#   IMAGE                    VegaDB's image with its tag, which the machines must have or be able to pull
-#   MACHINE_OFF, MACHINE_ON  optional commands that get the name of a machine, and switch it off and on
-set -euo pipefail
-cd "$(dirname "$0")/../.."
-: "${CONTEXT:?name the cluster to test in, such as CONTEXT=kind-kind}" "${IMAGE:?name the image, such as IMAGE=vegadb:test}"
-[[ -z ${MACHINE_OFF:-} ]] || : "${MACHINE_ON:?MACHINE_OFF needs it}"
-namespace=vegadb-test-$RANDOM$RANDOM
-chart=packaging/helm/vegadb
-machine_off=
+# Tests the life of one cluster on a real Kubernetes (`make test-kubernetes`). common.sh describes the variables.
+# shellcheck source=test/kubernetes/common.sh
+source "$(dirname "$0")/common.sh"
 
-kubectl() { command kubectl --context "$CONTEXT" --namespace $namespace "$@"; }
-helm() { command helm --kube-context "$CONTEXT" --namespace $namespace "$@"; }
-step() { echo "== $(date +%T) $*"; }
-fail() { echo "FAIL: $*" >&2 && exit 1; }
 client() { kubectl exec vega-0 -- vega-client --timeout 30s "$@"; }
-upgrade() { helm upgrade vega $chart --reuse-values "$@" >/dev/null; }
+upgrade() { helm upgrade vega $chart --reset-then-reuse-values "$@" >/dev/null; }
 secret() { kubectl get secret vega-auth -o jsonpath='{.data}'; }
 machine_of() { kubectl get pod "$1" -o jsonpath='{.spec.nodeName}'; }
 pod_count() { kubectl get statefulset vega -o jsonpath='{.spec.replicas}'; }
 searches() { kubectl exec load -- tail -n 1 /scratch/progress; }
 searches_reach() { (($(searches) >= $1)); }
 has_members() { [[ $(client --json cluster nodes | grep -vc '"state":"removed"') == "$1" ]]; }
-
-# expect VALUE COMMAND… compares the command's output.
-expect() {
-	local got
-	got=$("${@:2}")
-	[[ $got == "$1" ]] || fail "${*:2} printed $got, want $1"
-}
-
-eventually() {
-	local deadline=$((SECONDS + 300))
-	until "$@"; do
-		((SECONDS < deadline)) || fail "timeout: $*"
-		sleep 2
-	done
-}
+revision() { helm get metadata vega | sed -n 's/^REVISION: //p'; }
+retries() { kubectl logs load | grep -c repeating || true; }
+plain_clients() { for pod in vega-{0..2}; do kubectl exec $pod -- vega-client INFO clients; done | grep -c 'without_tls:[1-9]' || true; }
 
 # settle N waits for a healthy cluster of N nodes.
 settle() {
@@ -64,31 +38,9 @@ refused() {
 	expect "$before" pod_count
 }
 
-clean_up() {
-	local status=$?
-	set +e
-	[[ -z $machine_off ]] || $MACHINE_ON "$machine_off"
-	if ((status != 0)); then
-		kubectl get pods,pvc -o wide
-		kubectl get events --field-selector type=Warning
-		for pod in $(kubectl get pods -o name); do kubectl logs --prefix --tail 20 "$pod"; done
-	fi
-	kubectl delete namespace $namespace --timeout 5m
-	exit $status
-}
-
-kubectl create namespace $namespace
-trap clean_up EXIT
-kubectl label namespace $namespace pod-security.kubernetes.io/enforce=restricted
-
-step "install with only the image"
-helm install vega $chart --set image.repository="$IMAGE" --wait --timeout 10m
-settle 3
-first_secret=$(secret)
-[[ $(kubectl exec vega-0 -- redis-cli GET key 2>&1) == *NOAUTH* ]] || fail "a client needs no password"
-
-kubectl create configmap load --from-file test/kubernetes/load.sh
-kubectl create -f - <<END
+# start_load INDEX [CA] starts load.sh with the Secret's current password, and with TLS if it gets a CA file.
+start_load() {
+	kubectl create -f - <<END
 apiVersion: v1
 kind: Pod
 metadata: {name: load}
@@ -97,21 +49,47 @@ spec:
   enableServiceLinks: false
   terminationGracePeriodSeconds: 1
   securityContext: {runAsNonRoot: true, runAsUser: 999, seccompProfile: {type: RuntimeDefault}}
-  volumes: [{name: script, configMap: {name: load}}, {name: work, emptyDir: {}}]
+  volumes: [{name: script, configMap: {name: load}}, {name: work, emptyDir: {}}, {name: certs, secret: {secretName: certs, optional: true}}]
   containers:
     - name: load
       image: "$IMAGE"
       imagePullPolicy: IfNotPresent
-      command: [bash, /script/load.sh]
+      command: [bash, /script/load.sh, "$1"]
       env:
         - {name: VEGA_ADDR, value: "vega:6379"}
         - {name: VEGA_PASSWORD, valueFrom: {secretKeyRef: {name: vega-auth, key: password}}}
+        - {name: VEGA_TLS_CA, value: "${2:-}"}
       resources: {requests: {cpu: 100m}}
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-      volumeMounts: [{name: script, mountPath: /script}, {name: work, mountPath: /scratch}]
+      volumeMounts: [{name: script, mountPath: /script}, {name: work, mountPath: /scratch}, {name: certs, mountPath: /certs}]
 END
-kubectl wait --for condition=Ready pod/load --timeout 5m
-eventually searches
+	kubectl wait --for condition=Ready pod/load --timeout 5m
+	eventually searches
+}
+
+# stop_load fails unless the load's history was correct.
+stop_load() {
+	kubectl exec load -- touch /scratch/stop
+	kubectl logs --follow load | grep -v ' unknown$' # without the checker's progress
+	kubectl wait --for jsonpath='{.status.phase}'=Succeeded pod/load --timeout 1m
+	kubectl delete pod load
+}
+
+step "install the last release with only the image"
+helm install vega "$old_chart" --set image.repository="${OLD_IMAGE:-$IMAGE}" --wait --timeout 10m
+settle 3
+first_secret=$(secret)
+[[ $(kubectl exec vega-0 -- redis-cli GET key 2>&1) == *NOAUTH* ]] || fail "a client needs no password"
+
+kubectl create configmap load --from-file test/kubernetes/load.sh
+start_load documents
+
+step "upgrade it in place"
+# With --reuse-values, the chart gets no defaults for its new values.
+helm upgrade vega $chart --reuse-values --set image.repository="$IMAGE" >/dev/null
+settle 3
+load_advances 2
+[[ $(secret) == "$first_secret" ]] || fail "the Secret has changed"
 
 step "delete a pod"
 kubectl delete pod vega-0
@@ -133,8 +111,39 @@ expect $'slowlog-max-len\n77' client CONFIG GET slowlog-max-len
 load_advances 2
 ! kubectl logs load | grep repeating || fail "a request failed although every pod stopped in order"
 
+step "repair an upgrade that broke its first pod"
+upgrade --set 'extraArgs={--no-such-flag}'
+eventually kubectl wait --for jsonpath='{.status.containerStatuses[0].lastState.terminated.reason}'=Error pod/vega-2
+upgrade --set 'extraArgs={--slowlog-max-len=77}'
+settle 3
+
+if [[ -n ${MACHINE_OFF:-} ]]; then
+	# Kubernetes would restart vega-2 first.
+	victim=vega-1
+	[[ $(machine_of $victim) != "$(machine_of load)" ]] || victim=vega-0
+	machine_off=$(machine_of $victim)
+	step "upgrade while $machine_off is off"
+	$MACHINE_OFF "$machine_off"
+	kubectl wait --for condition=Ready=false pod/$victim --timeout 5m
+	survivor=$(kubectl get pod vega-2 -o jsonpath='{.metadata.uid}')
+	rejected "not ready: $victim" upgrade --set image.repository=localhost/mistyped:1
+	next=$(($(revision) + 1))
+	upgrade --set image.repository=localhost/mistyped:1,allowOutageInRevision=$next --dry-run=server
+	upgrade --set backup.keep=13,allowOutageInRevision=$next
+	rejected "allowOutageInRevision=$((next + 1))" upgrade --set image.repository=localhost/mistyped:1
+	upgrade --set backup.keep=12 # restarts no pod
+	load_advances 5
+	expect "$survivor" kubectl get pod vega-2 -o jsonpath='{.metadata.uid}'
+	$MACHINE_ON "$machine_off"
+	machine_off=
+	kubectl wait --for condition=Ready pod/$victim --timeout 5m
+	settle 3
+fi
+
 step "grow to five"
+with_three=$(revision)
 upgrade --set replicaCount=5
+with_five=$(revision)
 settle 5
 for pod in vega-{0..4}; do
 	node=$(client --json cluster nodes | grep "\"name\":\"$pod\"")
@@ -158,8 +167,8 @@ fi
 
 step "shrink to three"
 refused "cluster remove vega-4" upgrade --set replicaCount=3
-refused "cluster remove vega-4" helm rollback vega 2
-helm rollback vega 3 # cancels the refused rollback, which would block upgrades
+refused "cluster remove vega-4" helm rollback vega "$with_three"
+helm rollback vega "$with_five" # cancels the refused rollback, which would block upgrades
 client cluster remove vega-4 --wait --within 5m
 client cluster drain vega-3 --wait --within 5m
 refused "cluster remove vega-3" upgrade --set replicaCount=3
@@ -168,6 +177,24 @@ upgrade --set replicaCount=3
 kubectl delete pvc data-vega-3 data-vega-4
 settle 3
 load_advances 2
+
+step "add a second password and optional TLS"
+retries_before=$(retries)
+old_password=$(kubectl get secret vega-auth -o jsonpath='{.data.password}' | base64 -d)
+client ACL SETUSER default '>rotated'
+kubectl patch secret vega-auth --patch 'stringData: {password: rotated}'
+rotated_secret=$(secret)
+kubectl exec vega-0 -- vega-server certs /tmp/certs "vega=vega,vega.$namespace.svc,*.vega-nodes.$namespace.svc" >/dev/null
+mkdir "$work/certs"
+for file in ca.crt vega/server.{crt,key}; do
+	kubectl exec vega-0 -- cat /tmp/certs/$file >"$work/certs/${file##*/}"
+done
+kubectl create secret generic certs --from-file "$work/certs"
+upgrade --set tls.enabled=true,tls.existingSecret=certs,tls.optional=true,tls.peers=false
+settle 3
+load_advances 2 # still with the old password, and without TLS
+expect "$retries_before" retries
+(($(plain_clients) > 0)) || fail "no node counts the load as a client without TLS"
 
 step "back up"
 client SET precious before
@@ -178,16 +205,24 @@ backup=$(kubectl logs job/backup | sed -n 's|.* backed up to /backups/\([^ ]*\).
 
 # A restore sets keys back, which the checker would rightly report.
 step "check the load's history"
-kubectl exec load -- touch /scratch/stop
-kubectl logs --follow load | grep -v ' unknown$' # without the checker's progress
-kubectl wait --for jsonpath='{.status.phase}'=Succeeded pod/load --timeout 1m
+stop_load
+
+step "remove the old password, and require TLS"
+start_load encrypted /certs/ca.crt
+expect 0 plain_clients
+client ACL SETUSER default "<$old_password"
+rejected WRONGPASS client AUTH default "$old_password"
+upgrade --set tls.optional=false
+settle 3
+load_advances 2
+expect 0 retries
+rejected "requires TLS" kubectl exec vega-0 -- env -u VEGA_TLS_CA -u VEGA_TLS_SERVER_NAME vega-client PING
+stop_load
 
 step "restore"
 client FLUSHALL
 client SET precious after
-kubectl create job restore --from cronjob/vega-restore --dry-run=client -o yaml |
-	kubectl set env --local -f - -o yaml BACKUP="$backup" FLAGS=--overwrite | kubectl create -f -
-kubectl wait --for condition=Complete job/restore --timeout 5m
+run_job restore vega-restore BACKUP="$backup" FLAGS=--overwrite
 expect before client GET precious
 (($(client FT.SEARCH documents hello LIMIT 0 0) >= documents)) || fail "the restore lacks some of $documents documents"
 client cluster verify
@@ -206,5 +241,5 @@ expect before client GET precious
 step "uninstall"
 helm uninstall vega
 kubectl get pvc data-vega-{0..2} vega-backups
-[[ $(secret) == "$first_secret" ]] || fail "the Secret has changed"
+[[ $(secret) == "$rotated_secret" ]] || fail "the Secret has changed"
 step "passed after $SECONDS s"
