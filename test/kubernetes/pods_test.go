@@ -119,6 +119,7 @@ func (p *pod) inside(command []string) []string {
 	}
 	programs := map[string]string{"vega-server": clustertest.Server(p.net.t), "vega-client": clustertest.Client(p.net.t)}
 	all := []string{"ip", "netns", "exec", p.space(), "env", "-i"}
+	all = append(all, "VEGA_TIMEOUT="+waitLimit.String()) // a login takes seconds on a busy machine
 	for _, e := range p.spec.Containers[0].Env {
 		if e.ValueFrom == nil {
 			all = append(all, e.Name+"="+p.mounted(expand(e.Value)))
