@@ -30,8 +30,9 @@ step "upgrade it, and add a second alias"
 write_parent $chart cache
 rejected nameOverride=vegadb upgrade
 rejected nameOverride=vegadb upgrade --set cache.fullnameOverride=shop-vegadb
+upgrade --set "cache.nameOverride=vegadb,cache.image.repository=$IMAGE"
 write_parent $chart cache queue
-upgrade --set "cache.nameOverride=vegadb,cache.image.repository=$IMAGE" --values - <<END
+upgrade --values - <<END
 queue:
   image: {repository: "$IMAGE"}
   auth: {existingSecret: shop-vegadb-auth} # so a client that reaches the wrong database gets no error

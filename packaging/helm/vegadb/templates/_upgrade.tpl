@@ -20,7 +20,7 @@ rollback or a tool that only renders the chart.
   {{- $ownRelease := eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $old) .Release.Name -}}
   {{- $fromOldChart := not (dig "spec" "template" "metadata" "annotations" "vegadb/checksum" "" $old) -}}
   {{- if and $ownRelease $fromOldChart (not .Values.fullnameOverride) -}}
-    {{- $advice := printf "%s. To add another database, set its fullnameOverride" $pin -}}
+    {{- $advice := printf "%s. If the alias is new, set fullnameOverride=%s for it" $pin $name -}}
     {{- fail (printf "this upgrade could replace the database %s with the empty %s. %s" $oldName $name $advice) -}}
   {{- end -}}
 {{- end -}}
