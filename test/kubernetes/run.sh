@@ -12,7 +12,7 @@ searches() { kubectl exec load -- tail -n 1 /scratch/progress; }
 searches_reach() { (($(searches) >= $1)); }
 has_members() { [[ $(client --json cluster nodes | grep -vc '"state":"removed"') == "$1" ]]; }
 revision() { helm get metadata vega | sed -n 's/^REVISION: //p'; }
-retries() { kubectl logs load | grep -c repeating || true; }
+retries() { kubectl logs load | grep repeating || true; }
 plain_clients() { for pod in vega-{0..2}; do kubectl exec $pod -- vega-client INFO clients; done | grep -c 'without_tls:[1-9]' || true; }
 
 # settle N waits for a healthy cluster of N nodes.
@@ -109,7 +109,7 @@ upgrade --set 'extraArgs={--slowlog-max-len=77}'
 settle 3
 expect $'slowlog-max-len\n77' client CONFIG GET slowlog-max-len
 load_advances 2
-! kubectl logs load | grep repeating || fail "a request failed although every pod stopped in order"
+expect "" retries # every pod has stopped gracefully
 
 step "repair an upgrade that broke its first pod"
 upgrade --set 'extraArgs={--no-such-flag}'
@@ -215,7 +215,7 @@ rejected WRONGPASS client AUTH default "$old_password"
 upgrade --set tls.optional=false
 settle 3
 load_advances 2
-expect 0 retries
+expect "" retries
 rejected "requires TLS" kubectl exec vega-0 -- env -u VEGA_TLS_CA -u VEGA_TLS_SERVER_NAME vega-client PING
 stop_load
 
