@@ -76,8 +76,8 @@ func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Ti
 	case !again:
 		return c.failure(cl, nil)
 	case cl.exceedsReplyBudget():
-		if !cl.try.MayHaveExecuted {
-			rawclient.AwaitCaller(ctx)
+		if !cl.try.MayHaveExecuted && !rawclient.AwaitCaller(ctx) {
+			return c.failure(cl, nil)
 		}
 		if err := cl.via.awaitReplyBudget(ctx, wait, began); err != nil {
 			return c.failure(cl, err)

@@ -154,6 +154,8 @@ type costBound struct {
 	bytes int64 // of replies, scratch memory and growth
 	work  int64 // in steps
 
+	collection store.Collection // for elementsOf
+
 	// These fields are for selectedBytes.
 	now   int64
 	call  Call
@@ -225,11 +227,30 @@ func (b *costBound) add(o *op, maxValue int64) bool {
 		b.work += visited / BytesPerStep
 	case spec.Has(Superlinear):
 		return false
-	case spec.ReturnsData, builds:
-		b.bytes += visited + size*ElementOverhead
-		b.work += visited
 	default:
-		b.work += visited
+		elements := size // each takes at least one byte
+		if spec.OneKey() && !builds {
+			elements = b.elementsOf(o) + b.added
+		}
+		b.work += args*elements + visited/BytesPerStep
+		if spec.ReturnsData || builds {
+			b.bytes += visited + elements*ElementOverhead
+		}
 	}
 	return true
+}
+
+// elementsOf returns an upper bound for the number of elements in the keys of an op.
+func (b *costBound) elementsOf(o *op) (n int64) {
+	count := func(e *store.Entry) {
+		switch e.Kind {
+		case store.KindList, store.KindSet, store.KindHash, store.KindSorted:
+			b.collection.View(e)
+			n += int64(b.collection.Len())
+		default:
+			n += e.Bytes()
+		}
+	}
+	o.eachKey(func(key []byte) { b.sizes.Visit(key, count) })
+	return n
 }

@@ -23,6 +23,9 @@ const (
 	FixJSONStaticPath = Fix(clusterversion.V2)
 	// FixPendingEntries counts the pending entries that XREADGROUP creates against Limits.Scratch.
 	FixPendingEntries = Fix(clusterversion.V4)
+	// FixBitOffsets reports a bit offset that is valid in Redis, but beyond max-value-bytes, as that
+	// limit, so that it aborts a transaction. GETBIT returns 0 there. Before, the offset was invalid.
+	FixBitOffsets = Fix(clusterversion.V4)
 )
 
 // Enforces is Fixed for a fix that only adds a limit. A command that passes the limit has the same effect in all

@@ -13,7 +13,8 @@ const maxEstimatedKeys = 16
 
 // EstimateReply implements request.Engine. It estimates the size of the stored values that a write
 // such as LPOP will return, from the average element of each key in this node's replicas. Scripts
-// and keys without a local replica count as zero.
+// and keys without a local replica count as zero. When in doubt, the estimate is low, because
+// a high one would delay a small request, whereas the session notices a low one.
 func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	lookups := 0
 	add := func(key []byte, count int) (more bool) {
@@ -28,7 +29,8 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	}
 	for i := range r.Commands {
 		c := &r.Commands[i]
-		if !c.ReturnsData() && !c.Spec.IsLookup() {
+		readsString := c.Spec.ShortRead && c.Spec.KeyFlags != "RO" // as GET does, but not STRLEN or TTL
+		if !c.ReturnsData() && !readsString {
 			continue
 		}
 		count := requestedCount(c)
@@ -76,5 +78,9 @@ func (e *Engine) bytesOfElements(key []byte, count int) int {
 	var elements store.Collection
 	elements.View(&entry)
 	n := max(elements.Len(), 1)
-	return int(entry.Bytes()) / n * min(count, n)
+	each := int(entry.Bytes()) / n
+	if entry.Kind == store.KindList && each > request.PromptReplyBytes { // a pop takes one of the ends
+		each = min(each, len(elements.At(0).Value), len(elements.At(n-1).Value))
+	}
+	return each * min(count, n)
 }

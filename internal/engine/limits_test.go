@@ -96,6 +96,7 @@ func TestExec_LimitsRejectAllOrNothing(t *testing.T) {
 		"LMOVE l l2 LEFT LEFT", "RENAME l2 l", "SORT l ALPHA GET s STORE l2", "DEL l",
 		"SET s VALUE", "SET t VALUE GET", "APPEND s VALUE", "GET s", "MGET s t s t", "GETDEL t", "RENAME s t",
 		"SETRANGE t 40000 VALUE", "COPY s t REPLACE", "HSET h f VALUE", "HMGET h f f f", "HGETDEL h FIELDS 1 f",
+		"SETBIT t 500000 1", "BITFIELD t SET u8 500000 1",
 		"ZADD z 1 VALUE", "ZPOPMIN z 30", "ZUNIONSTORE z2 4 z z z z", "ZREMRANGEBYRANK z 0 0",
 		`EVAL "redis.call('INCR', 'n') return redis.pcall('LPOP', 'l', 40)" 0`,
 	}

@@ -5,6 +5,7 @@ package embedded
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -109,12 +110,23 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 			defer stalled.Close()
 			stalled.SendAll("GET large", "GET large")
 		}
+		subscriber := resptest.Dial(t, addr)
+		canSubscribe := !strings.HasPrefix(subscriber.Do("SUBSCRIBE news"), "-") // not at a router
 		time.Sleep(time.Second)
 
 		began := time.Now()
 		conn.Want(nil, "GET absent")
 		conn.Want("job", "LPOP small")
+		resptest.Check(t, conn.DoAll("MULTI", "STRLEN large", "DEL absent", "EXEC"),
+			"+OK", "+QUEUED", "+QUEUED", []any{burstJobBytes, 0})
 		conn.Want(0, `EVAL "return redis.call('DEL', KEYS[1])" 1 small`)
+		if canSubscribe {
+			const messages = 100
+			conn.Pipeline(slices.Repeat([][]string{{"PUBLISH", "news", strings.Repeat("m", 1000)}}, messages))
+			if last := subscriber.ReceiveN(messages)[messages-1]; resptest.Lost(last) {
+				t.Errorf("a subscriber that reads got %q, want all messages", last)
+			}
+		}
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("small requests took %v beside clients that do not read", took)
 		}

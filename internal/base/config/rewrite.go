@@ -13,9 +13,10 @@ const rewritten = "# Added by CONFIG REWRITE\n"
 
 // Rewrite returns the configuration file data with the settings c. It changes only the values that
 // differ, so comments, order and spelling stay. Settings that the file does not have are added at
-// its end if they differ from their defaults. path is used only in errors.
-func (t *Table[T]) Rewrite(path string, data []byte, c *T) ([]byte, error) {
-	old := t.defaults()
+// its end if they differ from defaults, which are the values that a server
+// would use without the file. path is used only in errors.
+func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, error) {
+	old := defaults
 	names, err := t.ApplyFile(&old, path, data)
 	if err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func (t *Table[T]) Rewrite(path string, data []byte, c *T) ([]byte, error) {
 	if len(rows) > 0 {
 		appendLines(&out, tomlLines(rows, c))
 	}
-	again := t.defaults()
+	again := defaults
 	if _, err := t.ApplyFile(&again, path, out.Bytes()); err != nil {
 		return nil, err
 	}

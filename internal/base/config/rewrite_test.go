@@ -20,17 +20,17 @@ func TestRewrite_KeepsWhatPeopleHaveWritten(t *testing.T) {
 		"fsync = \"\"\"\neverysec\"\"\" # as written\n\"max-connections\" = 1_000\naddr = \"127.0.0.1:8342\""
 	const want = "# the cache of the shop\r\n\n  memory-limit   =  \"2GiB\"   # half of the machine = \"enough\"\n" +
 		"fsync = \"\"\"\neverysec\"\"\" # as written\n\"max-connections\" = 500\naddr = \"127.0.0.1:8342\"\n\n# Added by CONFIG REWRITE\nidle-timeout = \"30s\"\n"
-	got, err := ServerTable().Rewrite("f", []byte(file), &c)
+	got, err := ServerTable().Rewrite("f", []byte(file), Default(), &c)
 	if err != nil || string(got) != want {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
 	}
 	if err := Lookup("eviction").Set(&c, "allkeys-lru"); err != nil {
 		t.Fatal(err)
 	}
-	if got, err = ServerTable().Rewrite("f", got, &c); err != nil || string(got) != want+"eviction = \"allkeys-lru\"\n" {
+	if got, err = ServerTable().Rewrite("f", got, Default(), &c); err != nil || string(got) != want+"eviction = \"allkeys-lru\"\n" {
 		t.Errorf("a second time: %v\n%s", err, got)
 	}
-	if _, err := ServerTable().Rewrite("f", []byte("nonsense = 1"), &c); err == nil || !strings.Contains(err.Error(), "nonsense") {
+	if _, err := ServerTable().Rewrite("f", []byte("nonsense = 1"), Default(), &c); err == nil || !strings.Contains(err.Error(), "nonsense") {
 		t.Errorf("a damaged file: %v", err)
 	}
 }
@@ -49,7 +49,7 @@ func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
 		now := Default()
 		file := strings.Join(rapid.Permutation(draw(&old, "old")).Draw(t, "order"), " # why\n")
 		draw(&now, "now")
-		text, err := ServerTable().Rewrite("f", []byte(file), &now)
+		text, err := ServerTable().Rewrite("f", []byte(file), Default(), &now)
 		if err != nil {
 			t.Fatal(err)
 		}

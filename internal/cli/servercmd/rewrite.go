@@ -25,11 +25,11 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 		defaults := config.Default()
 		for _, s := range config.Settings() {
 			var err error
-			switch {
-			case s.Runtime && s.Get(now) != s.Get(&start):
+			if from[s.Name] == config.FromDefault && s.Get(&start) != s.Get(&defaults) {
+				err = s.Set(&defaults, s.Get(&start))
+			}
+			if err == nil && s.Runtime && s.Get(now) != s.Get(&start) {
 				err = s.Set(&c, s.Get(now))
-			case from[s.Name] == config.FromDefault && s.Get(&start) != s.Get(&defaults):
-				err = s.Set(&c, s.Get(&defaults))
 			}
 			if err != nil {
 				return err
@@ -43,7 +43,12 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 		if err != nil {
 			return err
 		}
-		text, err := config.ServerTable().Rewrite(file, old, &c)
+		if from["memory-limit"] == config.FromDefault && c.MemoryLimit == start.MemoryLimit {
+			// The file may ask for the computed limit with a zero, which must stay.
+			c.MemoryLimit = 0
+			defaults.MemoryLimit = 0
+		}
+		text, err := config.ServerTable().Rewrite(file, old, defaults, &c)
 		if err != nil || string(text) == string(old) {
 			return err
 		}

@@ -28,11 +28,13 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	// the others were computed
 	c.MaxConnections = 10
 	c.Partitions = 12
+	c.OutputLimit = config.Default().OutputLimit // which is not the default in this container
 	if err := rewriter(link, fitted, from)(&c); err != nil {
 		t.Fatal(err)
 	}
+	const want = "max-connections = 10 # few\n\n# Added by CONFIG REWRITE\noutput-limit = \"256MiB\"\n"
 	text, err := os.ReadFile(file)
-	if err != nil || string(text) != "max-connections = 10 # few\n" {
+	if err != nil || string(text) != want {
 		t.Errorf("reading the rewritten file returned %q, %v, want the new value and the old comment", text, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o640 {

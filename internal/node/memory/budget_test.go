@@ -82,7 +82,7 @@ func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 		if err != nil {
 			t.Fatalf("Encode(%s): %v", line, err)
 		}
-		budget := footprint.NewBudget(90 << 20)
+		budget := footprint.NewBudget(90<<20, footprint.HostProcess{})
 		n := newFakeNode(t, testLimit)
 		n.Usage.Within(budget)
 		n.fill("key", testLimit+1)
@@ -96,7 +96,7 @@ func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 			_, atLeader := leader.NewAdmission(leader, types.Table()).AdmitProposal(leader.table, entry)
 			var want error
 			if thresholds >= rejectedAt {
-				want = ErrLimit
+				want = ErrBudgetShort
 			}
 			if alone := n.Admit(growth); alone != want || atLeader != want {
 				t.Errorf("%s after %d thresholds: %v, and %v at its leader, want %v",

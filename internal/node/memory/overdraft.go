@@ -59,6 +59,5 @@ func (l *Limiter) admitOverdraft(overdraft command.Overdraft, group Group) error
 	case l.Evictor.CanEvict():
 		return errFreeing
 	}
-	l.Refused.Add(1)
-	return ErrLimit
+	return ErrBudgetShort // a burst of replies may have caused the shortage, and ends soon
 }

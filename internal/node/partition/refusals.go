@@ -59,7 +59,8 @@ func (p *Partition) updateStreak(writes []byte, err error) {
 	case isRefusal && streak.isCurrent():
 		streak.length.Store(int64(time.Since(streak.began)))
 	case isRefusal:
-		p.streak.Store(&refusalStreak{err: err, grows: p.set.Commands.Grows(writes), began: time.Now()})
+		grows := err == memory.ErrBudgetShort || p.set.Commands.Grows(writes)
+		p.streak.Store(&refusalStreak{err: err, grows: grows, began: time.Now()})
 	case err == nil && (!streak.isCurrent() || !streak.grows || p.set.Commands.Grows(writes)):
 		p.streak.Store(nil)
 	}

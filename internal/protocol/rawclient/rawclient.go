@@ -73,14 +73,13 @@ type backpressureKey struct{}
 
 // WithBackpressure returns a context with which Forward calls wait before it retries a write whose
 // reply was too large for the partition's reply budget. wait blocks while the caller has no memory
-// for a large reply.
-func WithBackpressure(ctx context.Context, wait func(context.Context)) context.Context {
+// for a large reply, and returns false if there must be no further attempt.
+func WithBackpressure(ctx context.Context, wait func(context.Context) bool) context.Context {
 	return context.WithValue(ctx, backpressureKey{}, wait)
 }
 
-// AwaitCaller calls the argument of WithBackpressure, if there is one.
-func AwaitCaller(ctx context.Context) {
-	if wait, ok := ctx.Value(backpressureKey{}).(func(context.Context)); ok {
-		wait(ctx)
-	}
+// AwaitCaller returns the result of the argument of WithBackpressure, or true if there is none.
+func AwaitCaller(ctx context.Context) (mayRetry bool) {
+	wait, ok := ctx.Value(backpressureKey{}).(func(context.Context) bool)
+	return !ok || wait(ctx)
 }

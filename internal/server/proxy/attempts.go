@@ -365,7 +365,7 @@ func (p *partitionRequest) send(deadline time.Time) {
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	ctx = rawclient.WithBackpressure(ctx, p.awaitBuffers)
+	ctx = rawclient.WithBackpressure(ctx, p.mayRetryLargeWrite)
 	wasAtCoordinator := p.goesToCoordinator()
 	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)
 	if f.waiter != nil && errors.Is(p.err, client.ErrCanceled) && !errors.Is(p.err, client.ErrUnknownOutcome) {
@@ -394,6 +394,21 @@ func (p *partitionRequest) chargeReply() {
 	case size > request.SmallReplyBytes || p.charged > 0:
 		f.conn.client.ChargeOutput(&p.charged, size)
 	}
+}
+
+// mayRetryLargeWrite waits for buffers, and reports whether enough time is left to retry a write that
+// the partition has rejected for the size of its reply. If the timeout cut that attempt short, it
+// could pop a job that no client receives.
+func (p *partitionRequest) mayRetryLargeWrite(ctx context.Context) bool {
+	f := p.parent
+	p.awaitBuffers(ctx)
+	deadline := f.deadline
+	if f.waiter != nil {
+		if stop := f.waiter.stopsAt.Load(); stop != nil {
+			deadline = *stop
+		}
+	}
+	return p.mayHaveExecuted || time.Until(deadline) > f.conn.cluster.RequestTimeout()/4
 }
 
 // awaitBuffers delays the next attempt of a worker while this process has no memory for its reply.

@@ -52,8 +52,9 @@ type waiter struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	until       time.Time // the end of the command's own timeout
-	attemptedAt time.Time // the start of the latest attempt
+	until       time.Time                 // the end of the command's own timeout
+	attemptedAt time.Time                 // the start of the latest attempt
+	stopsAt     atomic.Pointer[time.Time] // when StopRetrying cancels that attempt; nil before
 
 	// resolving is set while a worker runs resolveIDs. cmd and refusal belong to the worker then.
 	resolving atomic.Bool
@@ -256,7 +257,9 @@ func (w *waiter) Attempted() {
 func (w *waiter) StopRetrying() {
 	c := w.conn
 	cancel := w.cancel
-	time.AfterFunc(c.cluster.RequestTimeout()-time.Since(w.attemptedAt), func() {
+	stop := w.attemptedAt.Add(c.cluster.RequestTimeout())
+	w.stopsAt.Store(&stop)
+	time.AfterFunc(time.Until(stop), func() {
 		if wait := c.bulkWait(); wait > 0 && !c.client.State().HungUp.Load() {
 			time.AfterFunc(wait, cancel)
 		} else {

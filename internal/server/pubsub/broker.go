@@ -39,10 +39,12 @@ type Message struct {
 	holders int32 // the number of queues that hold a message with sharedBytes; accessed atomically
 }
 
+// minSharedBytes is the size from which a message counts as large.
+const minSharedBytes = 16 << 10
+
 // sharedBytes returns the memory that is charged once for all receivers of m. A small message is
 // charged to each receiver instead, which saves the contention on a shared counter.
 func (m *Message) sharedBytes() int {
-	const minSharedBytes = 4 << 10
 	if len(m.Payload) < minSharedBytes {
 		return 0
 	}

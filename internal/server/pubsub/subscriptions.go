@@ -233,11 +233,20 @@ func (c *Client) dequeue(messages []*Message, size int) {
 	c.conn.Dequeue(size, allShared)
 }
 
-// QueuedBytes returns the size of the messages that WriteMessages would write.
-func (c *Client) QueuedBytes() int {
+// SharedBytes returns the size of the large messages that wait for this client and for others.
+// WriteMessages would copy them, while the other clients keep the originals in memory.
+func (c *Client) SharedBytes() (bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.messageBytes
+	if c.messageBytes < minSharedBytes {
+		return 0
+	}
+	for _, m := range c.messages {
+		if atomic.LoadInt32(&m.holders) > 1 {
+			bytes += m.sharedBytes()
+		}
+	}
+	return bytes
 }
 
 // WriteMessages writes the messages that have arrived, if the user may receive them now.

@@ -200,7 +200,7 @@ func (u *subscriber) writePushes() {
 	}
 	u.client.WriteInvalidations(u.s.out)
 	// Until a message is copied to the output, all its receivers share one copy.
-	if size := u.client.QueuedBytes(); size > request.PromptReplyBytes && u.s.shared.ReplyMustWait(size) {
+	if size := u.client.SharedBytes(); size > request.PromptReplyBytes && u.s.shared.ReplyMustWait(size) {
 		if !u.awaitsBuffers.Swap(true) {
 			u.s.conn.AfterBuffers(size, u.resume)
 		}

@@ -62,6 +62,7 @@ type bufferQueue struct {
 
 type bufferWaiter struct {
 	bytes   int
+	isWrite bool // tooManyInFlight applies
 	givesUp func() bool
 	wake    func()
 }
@@ -89,7 +90,8 @@ func (s *Shared) serveBufferQueue() {
 		promised := 0
 		q.mu.Lock()
 		q.waiters = slices.DeleteFunc(q.waiters, func(w bufferWaiter) bool {
-			if s.lacksBuffersFor(w.bytes, promised) && !w.givesUp() {
+			mustWait := s.lacksBuffersFor(w.bytes, promised) || (w.isWrite && s.tooManyInFlight(w.bytes, promised))
+			if mustWait && !w.givesUp() {
 				return false
 			}
 			promised += w.bytes
@@ -98,7 +100,7 @@ func (s *Shared) serveBufferQueue() {
 		})
 		more = len(q.waiters) > 0
 		q.mu.Unlock()
-		if more {
+		if more && s.LowOnBuffers() {
 			s.repliesWaited.Store(true)
 		}
 		for _, wake := range woken {
@@ -110,9 +112,13 @@ func (s *Shared) serveBufferQueue() {
 // AfterBuffers calls wake on another goroutine when a reply of this size may fit. It also does so
 // when the client leaves, and after request.MaxBufferWait. It is safe for concurrent use.
 func (s *Session) AfterBuffers(bytes int, wake func()) {
+	s.enqueueForBuffers(bufferWaiter{bytes: bytes, wake: wake})
+}
+
+func (s *Session) enqueueForBuffers(w bufferWaiter) {
 	deadline := time.Now().Add(request.MaxBufferWait)
-	givesUp := func() bool { return s.hasLeft() || time.Now().After(deadline) }
-	s.Shared.enqueueForBuffers(bufferWaiter{bytes, givesUp, wake})
+	w.givesUp = func() bool { return s.hasLeft() || time.Now().After(deadline) }
+	s.Shared.enqueueForBuffers(w)
 }
 
 // hasLeft reports whether the client has hung up, or the server is closing the connection.
@@ -132,7 +138,7 @@ func (c backendClient) AwaitBuffers(ctx context.Context, bytes int) bool {
 	}
 	ready := make(chan struct{}, 1)
 	givesUp := func() bool { return c.s.hasLeft() || ctx.Err() != nil }
-	c.s.Shared.enqueueForBuffers(bufferWaiter{bytes, givesUp, func() { timeutil.Signal(ready) }})
+	c.s.Shared.enqueueForBuffers(bufferWaiter{bytes: bytes, givesUp: givesUp, wake: func() { timeutil.Signal(ready) }})
 	<-ready
 	return !givesUp()
 }
@@ -156,7 +162,32 @@ func (s *Session) admitWrite(r *request.Request) (estimate int, ok bool) {
 	if estimate > request.PromptReplyBytes { // a wrong estimate must not serialize the writes
 		estimate = min(estimate, int(shared.Buffers.RequestCapacity()/4))
 	}
+	if s.Backend == s.Proxy && shared.tooManyInFlight(estimate, 0) {
+		s.delay.bytes.Store(int64(estimate))
+		return estimate, false
+	}
 	return estimate, !backendClient{s}.ReplyMustWait(estimate)
+}
+
+// tooManyInFlight reports whether a write with a reply of this size must wait for the large replies
+// to earlier writes. A partition stores only a limited amount of replies for each proxy
+// (docs/decisions/0048), and rejects further writes. These would use up their timeouts in retries, so
+// they wait here instead, where no timeout runs.
+func (s *Shared) tooManyInFlight(bytes, promised int) bool {
+	inFlight := s.reserved.Load() + int64(promised)
+	if bytes <= request.PromptReplyBytes || inFlight == 0 {
+		return false
+	}
+	const minStoredBytes = 4 << 20
+	return inFlight+int64(bytes) > max(s.Live.Current().MaxValueBytes, minStoredBytes)/4
+}
+
+// reserve changes the memory that is set aside for a pending reply.
+func (s *Session) reserve(w *PendingReply, bytes int) {
+	if w.reserved != bytes {
+		s.Shared.reserved.Add(int64(bytes - w.reserved))
+		s.ChargeOutput(&w.reserved, bytes)
+	}
 }
 
 // checkEstimate records whether a reply that was expected to be small has turned out large.
@@ -168,8 +199,9 @@ func (s *Session) checkEstimate(estimate, bytes int) {
 
 // delayForBuffers returns the error of a request that must wait for buffers. A RESP front end
 // retries the request after Busy errors: see AfterBusy.
-func (s *Session) delayForBuffers() error {
+func (s *Session) delayForBuffers(isWrite bool) error {
 	d := &s.delay
+	d.isWrite = isWrite
 	if d.since == 0 {
 		d.since = s.Now
 	}
@@ -192,7 +224,8 @@ func (s *Session) AfterBusy(wake func()) {
 		time.AfterFunc(RetryDelay, wake)
 		return
 	}
-	s.AfterBuffers(int(s.delay.bytes.Load()), wake)
+	isForwardedWrite := s.delay.isWrite && s.Backend == s.Proxy
+	s.enqueueForBuffers(bufferWaiter{bytes: int(s.delay.bytes.Load()), isWrite: isForwardedWrite, wake: wake})
 }
 
 // closeStalledReaders closes clients that have stopped reading, if their replies have delayed other

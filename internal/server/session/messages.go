@@ -33,9 +33,11 @@ func (m *UnreadMessages) Queue(n, shared int) bool {
 	case s.Disconnecting.Load():
 	case waiting > MaxUnreadMessages:
 		s.Shared.Disconnect(s, metrics.ClosedOutputLimit, slowSubscriber)
-	case s.Account.Take(own), shared > 0 && s.Account.TakeReserve(own):
+	case s.Account.Take(own):
 		return true
-	case waiting-int64(shared) <= budget.Small: // a client that keeps up is not the cause of the shortage
+	case s.Status.Activity.Unsent.Load() <= budget.Small && s.Account.TakeReserve(own):
+		return true // the client keeps up, so the server is the cause of its backlog
+	case waiting-int64(shared) <= budget.Small:
 		s.Account.Add(own)
 		return true
 	default:

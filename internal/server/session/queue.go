@@ -156,7 +156,7 @@ func (s *Session) endPending(w *PendingReply) {
 	s.Switched = s.Switched && q.Open > 0
 	s.Shared.InFlight.Add(-1)
 	s.ChargeOutput(&w.Reply.Charged, 0)
-	s.ChargeOutput(&w.reserved, 0)
+	s.reserve(w, 0)
 	w.Charge(-w.cost)
 	if cap(w.Buf.Buf) > request.SmallReplyBytes {
 		w.Buf.Buf = nil // nobody pays for it any more, and its request may still refer to w

@@ -85,8 +85,9 @@ type Session struct {
 	abrupt bool
 	// delay describes the request that waits for buffers: see backpressure.go.
 	delay struct {
-		since int64        // the time of its first attempt in unix ms; zero if no request waits
-		bytes atomic.Int64 // the size of its reply
+		since   int64        // the time of its first attempt in unix ms; zero if no request waits
+		bytes   atomic.Int64 // the size of its reply
+		isWrite bool
 	}
 
 	// Execution: requests for data go to Backend.

@@ -122,6 +122,7 @@ type Shared struct {
 	connectionBytes  int           // see UseDriver
 	bufferQueue      bufferQueue
 	repliesWaited    atomic.Bool  // a request has waited for buffers since the reaper last ran
+	reserved         atomic.Int64 // the sum of PendingReply.reserved
 	underestimatedAt atomic.Int64 // in unix ms: see checkEstimate
 
 	sparesMu sync.Mutex

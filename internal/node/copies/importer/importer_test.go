@@ -168,7 +168,7 @@ func TestRun_NamesTheValueForWhichTheContainerHasNoRoom(t *testing.T) {
 		o, _ := target(t, 0)
 		o.Memory.Within(footprint.NewBudget(56<<20, footprint.HostProcess{}))
 		_, err := Run(t.Context(), rdbSourceOf(t, 1, &rdb.Value{Text: make([]byte, bytes)}), o)
-		refused := strings.Contains(fmt.Sprint(err), `"key0": the container's memory limit`)
+		refused := strings.Contains(fmt.Sprint(err), `"key0": the memory budget`)
 		if fits != (err == nil) || fits == refused {
 			t.Errorf("importing %d bytes returned %v", bytes, err)
 		}
