@@ -29,7 +29,8 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	}
 	for i := range r.Commands {
 		c := &r.Commands[i]
-		readsString := c.Spec.ShortRead && c.Spec.KeyFlags != "RO" // as GET does, but not STRLEN or TTL
+		// GET returns a whole string, whereas STRLEN lacks the key flag "access", and GETRANGE has more arguments.
+		readsString := c.Spec.Group == "string" && c.Spec.ShortRead && c.Spec.KeyFlags != "RO" && len(c.Args) == 2
 		if !c.ReturnsData() && !readsString {
 			continue
 		}
