@@ -3,6 +3,7 @@ package engine
 import (
 	"strconv"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -29,9 +30,7 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	}
 	for i := range r.Commands {
 		c := &r.Commands[i]
-		// GET returns a whole string, whereas STRLEN lacks the key flag "access", and GETRANGE has more arguments.
-		readsString := c.Spec.Group == "string" && c.Spec.ShortRead && c.Spec.KeyFlags != "RO" && len(c.Args) == 2
-		if !c.ReturnsData() && !readsString {
+		if !c.ReturnsData() && c.Spec.Tag != command.TagGet { // a GET in a transaction
 			continue
 		}
 		count := requestedCount(c)

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // A few bytes of input ask for gigabytes of output: the session stops and goes on
@@ -69,9 +70,13 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	h.Preload("k", size)
 	c.TryRaw(strings.Repeat("GETEX k EX 100\r\n", 20))
 	for values := 0; values < 20; {
+		suite.Eventually(t, "the next writes", func() bool {
+			c.Poll()
+			return p.Proposed() > values
+		})
 		inFlight := p.Proposed() - values
-		if inFlight == 0 || inFlight > total/size {
-			t.Fatalf("%d writes are in flight after %d replies, want 1 to %d", inFlight, values, total/size)
+		if inFlight > total/size {
+			t.Fatalf("%d writes are in flight after %d replies, want at most %d", inFlight, values, total/size)
 		}
 		p.Commit(inFlight)
 		values += strings.Count(c.Ready(), fmt.Sprintf("$%d\r\n", size))

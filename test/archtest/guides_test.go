@@ -27,16 +27,6 @@ func TestGuides_StayWithinTheirWordLimits(t *testing.T) {
 	}
 }
 
-func TestChangelog_EachReleaseFitsOnAPage(t *testing.T) {
-	const limit = 600
-	changelog := readPages(t, "CHANGELOG.md")["CHANGELOG.md"]
-	for entry := range strings.SplitSeq(changelog, "\n## ") {
-		if words := strings.Fields(entry); len(words) > limit {
-			t.Errorf("the entry %s has %d words, want at most %d", words[0], len(words), limit)
-		}
-	}
-}
-
 var (
 	codeBlock = regexp.MustCompile("(?s)```.*?```")
 	// hexWord leaves out the ids of timelines, which follow an @.

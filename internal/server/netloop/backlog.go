@@ -81,7 +81,8 @@ func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 		return 0, nil
 	case more > size:
 		return FailedBufferLimit, fmt.Errorf(
-			"replies that clients do not read use up buffer-limit or the memory budget (%d bytes)", o.Buffers.Capacity())
+			"replies that clients do not read use up buffer-limit or the memory budget (%d bytes)",
+			o.Buffers.Capacity())
 	}
 	return FailedOutputLimit, fmt.Errorf(
 		"more replies wait than output-limit allows (%d bytes)", c.OutputLimit)

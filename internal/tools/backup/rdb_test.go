@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -108,7 +109,7 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 			in, err := fs.Open(info.Path)
 			check(err)
 			w := rdb.NewWriter(out)
-			check(convert(t.Context(), in, w, func(*snapshot.Meta) error { return nil }))
+			check(convert(t.Context(), in, w, new(metadata.Set), func(*snapshot.Meta) error { return nil }))
 			check(w.Close())
 		}
 
