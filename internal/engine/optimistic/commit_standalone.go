@@ -25,7 +25,7 @@ func (c *standaloneCommitter) commit(again bool) error {
 	if again || c.refuseOverReplyBudget() {
 		return errRunAgain
 	}
-	needsEntry := c.ws.writes > 0 || c.storesReplies()
+	needsEntry := c.ws.writes > 0 || c.marksFlush() || c.storesReplies()
 	return c.commitJobs(needsEntry, c.writeEntries, c.confirmReads)
 }
 
