@@ -42,6 +42,8 @@ type RetentionHold struct {
 	Time     int64 // unix ms
 	ReadOnly bool  // it belongs to a run that does not change the cluster
 	Until    int64 // when it ends by itself, unix ms
+	// Tag is chosen by the client, and separates holds with the same time. A node of 0.3.0 drops it.
+	Tag uint64 `json:",omitempty"`
 }
 
 // Inventory is what one node has for a restore. It is sent as JSON.

@@ -365,6 +365,12 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 			{"set K v; expire K 100", "--overwrite", "PEXPIREAT", "ttl K", "-1\n"},
 			{"set K v", "--overwrite", "SET", "exists K", "0\n"},
 			{"set K v; flushdb", "", "FLUSHDB", "get K", "v\n"},
+			{"set K v; flushdb; flushdb; swapdb 0 1; flushall", "", "FLUSHDB", "get K", "v\n"},
+			{"set K v; del K; flushdb", "", "DEL", "get K", "v\n"},
+			{"rpush K a; lpop K; flushdb", "", "LPOP", "lrange K 0 -1", "a\n"},
+			{"set K v; swapdb 0 2", "", "SWAPDB", "get K", "v\n"},
+			{"set K a; multi; del K; set K c; exec", "--overwrite", "DEL", "get K", "a\n"},
+			{"set K 1; multi; incr K; del K; exec", "", "SET", "get K", "1\n"},
 		} {
 			r.moment()
 			key := fmt.Sprint("k", i)
@@ -375,9 +381,12 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 			r.want("undo --overwrite --key "+key, "~already reverted")
 			r.want(expand(c.read), c.want)
 		}
-		resptest.Dial(r.T, r.cluster.Addrs()[0]).DoAll("RPUSH queue a", "RPUSH queue b", "DEL queue")
-		r.do("undo --key queue")
-		r.want("lrange queue 0 -1", "a\nb\n")
+
+		r.do("hset g a 1 b 2", "hpexpire g 700 fields 1 a", "hset g b bad")
+		time.Sleep(time.Minute)
+		r.want("history g", "~HGETEX")
+		r.want("undo --key g --overwrite", "~HSET g b bad")
+		r.want("hgetall g", "b\n2\n")
 
 		r.do("set k 1", "set k 2")
 		r.want("undo --key k", "~1 key, kept (see --overwrite)")
@@ -388,6 +397,39 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 		r.run(r.T, "undo", "--tls-key", "k").want(r.T, exitUsage, "", "~or a --key")
 		r.run(r.T, "undo", "--key", "k", "--to", "").want(r.T, exitUsage, "", "~--to is empty")
 	})
+}
+
+func TestUndo_OfAKeyDoesNotMistakeAClientForAnEarlierRun(t *testing.T) {
+	withRecording(t, 1, 2, func(r recording) {
+		resptest.Dial(r.T, r.cluster.Addrs()[0]).DoAll("SET a 1", "DEL a", "SET b 2", "DEL b")
+		r.do("undo --key a", "undo --key b")
+		r.want("mget a b", "1\n2\n")
+
+		r.moment()
+		r.do("mset {t}x 1 {t}y 2", "undo --key {t}x --overwrite", "del {t}y", "undo --key {t}y")
+		r.want("get {t}y", "2\n")
+
+		r.moment()
+		r.do("sadd k x", "undo --key k", "del k", "undo --key k") // the first run keeps the key
+		r.want("smembers k", "x\n")
+	})
+}
+
+func TestUndo_NamesItsEventAndFindsAFlushOfAnEmptyDatabase(t *testing.T) {
+	for _, size := range []struct{ nodes, partitions int }{{1, 2}, {3, 1}, {3, 2}} {
+		withRecording(t, size.nodes, size.partitions, func(r recording) {
+			conn := resptest.Dial(r.T, r.cluster.Addrs()[0])
+			for _, flush := range [][]string{{"MULTI", "FLUSHDB", "EXEC"}, {`EVAL "redis.call('FLUSHDB')" 0`}} {
+				r.do("flushall", "set a acknowledged")
+				r.want("undo --before last --dry-run", "~Z: FLUSHALL, in all databases\n")
+				r.want("undo --before last --dry-run --json", `~"command":"FLUSHALL"`)
+				conn.DoAll("SELECT 9")
+				conn.DoAll(flush...)
+				r.want("undo --before last --exact", "~Z: FLUSHDB 9 (script or transaction), in database 9\n")
+				r.want("get a", "acknowledged\n")
+			}
+		})
+	}
 }
 
 func TestUndo_TakesTheTimesOfHistory(t *testing.T) {

@@ -31,8 +31,9 @@ type undoJob struct {
 	allDatabases     bool
 
 	// These are set by undoTarget.
-	event    *undo.Event // that has limited the databases; may be nil
-	reverted undo.Write  // of the key; may be nil
+	event          *undo.Event // that is undone; may be nil
+	limitedToEvent bool        // event has selected the databases
+	reverted       undo.Write  // of the key; may be nil
 }
 
 func (a *app) undoCommand() *cobra.Command {
@@ -48,7 +49,9 @@ Undoing an event changes only the databases that it has flushed or swapped, unle
 that change, and --to is the state after it.
 
 --key without a moment reverts the last change of the key. It needs --overwrite if the key
-exists, and then deletes a key that this change has created. A second run changes nothing.
+exists, and then deletes a key that this change has created. Changes that were committed together
+are listed and reverted together: those of a transaction or script, and in a cluster also
+pipelined or concurrent writes. Repeating this command does not revert its own write.
 
 The keys go into the running server or cluster, not at one moment. Without --overwrite or
 --exact, only missing keys are written. As with any write, a full cache evicts others for
@@ -186,6 +189,13 @@ func (j *undoJob) mode() putback.Mode {
 	return putback.KeepPresent
 }
 
+// writes reports whether the job changes any of the counted keys.
+func (j *undoJob) writes(c putback.Counts) bool {
+	replaces := c.Present > 0 && j.mode() != putback.KeepPresent
+	deletes := c.Newer > 0 && j.mode() == putback.Exact
+	return !j.dryRun && (c.Missing > 0 || replaces || deletes)
+}
+
 func (a *app) undo(ctx context.Context, job *undoJob) error {
 	past, archived, err := a.openPast(ctx, job.archive, job.only.Key)
 	if err != nil {
@@ -282,11 +292,13 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	if err != nil {
 		return err
 	}
-	words := fmt.Sprintf("%s is in %s: %s", plan.Describe(), job.into, countOf(b.Entries, "entry"))
+	words := job.eventLine() + fmt.Sprintf("%s is in %s: %s", plan.Describe(), job.into, countOf(b.Entries, "entry"))
 	words += "\n" + functionsNote(b)
-	return a.printResult(words, map[string]any{
-		"dir": job.into, "moment": momentOf(plan, b), "entries": b.Entries, "bytes": b.Bytes,
-	})
+	fields := map[string]any{"dir": job.into, "moment": momentOf(plan, b), "entries": b.Entries, "bytes": b.Bytes}
+	if job.event != nil {
+		fields["event"] = job.event
+	}
+	return a.printResult(words, fields)
 }
 
 // functionsNote describes which function libraries a backup of an earlier state has.
@@ -317,6 +329,11 @@ func (a *app) undoInPlace(
 		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.Now, Progress: &p,
 	})
 	end()
+	if job.reverted != nil && job.writes(result.Total()) { // a write that has failed may still have taken effect
+		if err := past.NoteReverted(context.WithoutCancel(ctx), *job.only.Key, job.reverted); err != nil {
+			a.warnf("another undo of this key may revert this one: %v", err)
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
 	}

@@ -15,13 +15,31 @@ import (
 // heading returns the lines that say which state an undo restores.
 func (j *undoJob) heading(plan *undo.Plan) string {
 	switch {
+	case len(j.reverted) > 1:
+		return "the state before these changes, which were committed together:\n" + j.revertedLines()
 	case j.reverted != nil:
 		return "the state before this change:\n" + j.revertedLines()
-	case j.event != nil:
-		return fmt.Sprintf("%s\nonly the databases of event %d, %s (see --all-databases)\n",
-			plan.Describe(), j.event.ID, j.event.Command)
+	case j.limitedToEvent:
+		return j.eventLine() + plan.Describe() + "\nonly the databases of this event (see --all-databases)\n"
 	}
-	return plan.Describe() + "\n"
+	return j.eventLine() + plan.Describe() + "\n"
+}
+
+// eventLine names the event that is undone, if there is one.
+func (j *undoJob) eventLine() string {
+	e := j.event
+	if e == nil {
+		return ""
+	}
+	affected := "all databases"
+	if len(e.Databases) < database.Count {
+		var names []string
+		for _, number := range e.Databases {
+			names = append(names, fmt.Sprint("database ", number))
+		}
+		affected = strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("event %d at %s: %s, in %s\n", e.ID, archive.FormatTime(e.Time.UnixMilli()), e.Command, affected)
 }
 
 // revertedLines lists the reverted changes as history does.
@@ -57,6 +75,9 @@ func (j *undoJob) resultJSON(moment time.Time, r *putback.Result) map[string]any
 	}
 	fields := map[string]any{
 		"moment": moment, "keys": r.Total(), "databases": j.byDatabase(r), "kept": kept, "dry_run": j.dryRun,
+	}
+	if j.event != nil {
+		fields["event"] = j.event
 	}
 	if j.reverted != nil {
 		fields["reverted"] = changesJSON(j.reverted)

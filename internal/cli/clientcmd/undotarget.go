@@ -15,8 +15,8 @@ import (
 // errAlreadyReverted means that an earlier run has reverted undoJob.reverted, which is the last change by a client.
 var errAlreadyReverted = errors.New("the change is already reverted")
 
-// revertedChanges limits how many changes of one transaction undo lists.
-const revertedChanges = 20
+// revertedChanges limits how many of a key's newest changes undo examines and lists.
+const revertedChanges = 1000
 
 // undoTarget returns the state that the options name. For an event, it may limit the job to the event's databases.
 func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
@@ -53,12 +53,13 @@ func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (un
 // beforeEvent returns the target before an event. Unless the user has chosen databases, it selects those of the event.
 // A backup gets all databases, because it may later replace them all.
 func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
+	j.event = e
 	key := j.only.Key
 	switch {
 	case len(j.only.Databases) > 0, j.allDatabases, j.into != "", len(e.Databases) == database.Count:
 	case key == nil:
 		j.only.Databases = e.Databases
-		j.event = e
+		j.limitedToEvent = true
 	case !slices.Contains(e.Databases, key.Database):
 		text := fmt.Sprintf("event %d (%s) has not changed database %d", e.ID, e.Command, key.Database)
 		return undo.Target{}, refused(text, "give the database of the key with --database")
@@ -127,7 +128,15 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 	if err != nil {
 		return undo.Target{}, err
 	}
-	writes := history.Writes()
+	a.guardMemory(past)
+	writes, err := past.FromLastChange(ctx, key, history.Writes())
+	if err != nil {
+		return undo.Target{}, explainMemory(err)
+	}
+	if len(writes) == 0 && history.Omitted > 0 {
+		text := fmt.Sprintf("the newest %d entries in the key's history have not changed it", revertedChanges)
+		return undo.Target{}, refused(text, "give --before and a time from vega-client history KEY --limit 0")
+	}
 	if len(writes) == 0 {
 		text := fmt.Sprintf("the change log has no change to %.100q in database %d", key.Name, key.Database)
 		return undo.Target{}, refused(text, history.Notes()[0])
@@ -136,7 +145,6 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 		hint := "a later one may be in the gap: give --before and a time from vega-client history KEY"
 		return undo.Target{}, refused("the change log has a gap after the last known change of the key", hint)
 	}
-	a.guardMemory(past)
 	job.reverted, err = past.Reverted(ctx, key, writes)
 	if err != nil {
 		return undo.Target{}, explainMemory(err)

@@ -24,7 +24,7 @@ var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base"
 // inventory returns this node's changelog.Inventory as JSON.
 func (h *changeLogReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
-		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
+		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0, Tag: h.Offset}
 		h.data.Node.ChangeLog().Recorder().Hold(hold, h.WaitMs&wire.HoldBegin != 0)
 	}
 	all, err := h.data.Node.ChangeLog().Inventory()

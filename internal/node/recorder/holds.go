@@ -39,7 +39,9 @@ func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	all := r.Holds()
-	same := func(other changelog.RetentionHold) bool { return other.Time == h.Time && other.ReadOnly == h.ReadOnly }
+	same := func(other changelog.RetentionHold) bool {
+		return other.Time == h.Time && other.ReadOnly == h.ReadOnly && other.Tag == h.Tag
+	}
 	if !begin {
 		all = slices.DeleteFunc(all, same)
 	} else if !slices.ContainsFunc(all, same) && h.Time >= r.cutoff(r.Keep)-marginMs {

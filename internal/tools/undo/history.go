@@ -43,9 +43,9 @@ type Change struct {
 
 	partition int
 	record    changelog.Record // without its ops
+	op        string           // command.Effect.Name
 	replaces  bool             // it sets or deletes the key, whatever its value was
-	// opsBefore is its position in the record if the earlier ops may be from other requests, and otherwise 0.
-	opsBefore int
+	sweeps    bool             // it only removes expired fields of a hash
 }
 
 // Gap is a period for which no node that answers has all records.
@@ -85,7 +85,6 @@ func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History
 		return nil, err
 	}
 	s := &historySearch{past: p, options: o, filter: Filter{Key: key}, stored: key.Stored()}
-	s.sharesRecords = cluster.nodes > 1
 	s.ops.Commands = types.Table()
 	s.Since = max(p.Oldest, o.Since.UnixMilli())
 	_, spans = p.fromNewestBase(spans, Target{time: s.Since - 1})
@@ -112,8 +111,6 @@ type historySearch struct {
 	ops      redo.OpReader
 	lastTime int64 // of the last record
 	inGap    bool  // no record has followed the last gap
-	// sharesRecords is set for a cluster, whose leaders put concurrent and pipelined writes into one log entry.
-	sharesRecords bool
 }
 
 // readSpan searches a span, and continues after each gap.
@@ -166,28 +163,27 @@ func (s *historySearch) visit(partition int, r *changelog.Record) error {
 	if r.Time < s.Since || isTooLate {
 		return nil
 	}
-	// A record does not say whether it is one transaction. But few transactions discard their own write to a key, so
-	// an op that replaces the key counts as a new request, unless a batch or a time proves a transaction.
-	mayBeShared := s.sharesRecords && len(r.Batch.Members) == 0
-	position := -1
 	err := s.ops.Each(r, func(op *redo.Op) error {
-		position++
-		mayBeShared = mayBeShared && op.Name != "time"
 		hasKey := slices.ContainsFunc(op.Accesses, func(a redo.Access) bool { return bytes.Equal(a.Key, s.stored) })
 		if !hasKey && op.Name != "flush" && op.Name != "swap" {
 			return nil
 		}
 		change := Change{Time: r.Time, Database: s.filter.Database, partition: partition, record: *r}
+		change.op = op.Name
 		change.replaces = len(op.Accesses) == 1 && op.Accesses[0].Replaces
-		if change.replaces && mayBeShared {
-			change.opsBefore = position
-		}
+		change.sweeps = removesExpiredFields(op)
 		return s.add(change, op)
 	})
 	if err != nil {
 		return fmt.Errorf("partition %d: %w", partition, err)
 	}
 	return nil
+}
+
+// removesExpiredFields reports whether an op is HGETEX without options, as from command.AppendRemoveExpired.
+func removesExpiredFields(op *redo.Op) bool {
+	return op.Name == "call" && len(op.Args) > 2 &&
+		bytes.EqualFold(op.Args[0], []byte("hgetex")) && bytes.EqualFold(op.Args[2], []byte("fields"))
 }
 
 // add completes the change for an op and appends it, if the filter selects it.

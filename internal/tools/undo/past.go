@@ -82,14 +82,12 @@ func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err e
 		return all, err
 	}
 	all.Oldest = math.MaxInt64
-	r.nodes = 0
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
 			var one changelog.Inventory
 			if err := in.Decode(&one); err != nil {
 				return all, fmt.Errorf("the list of a node's change log: %w", err)
 			}
-			r.nodes++
 			all.ClusterID = one.ClusterID
 			all.Roots = min(one.Roots, changelog.MaxPartitions)
 			all.Oldest = min(all.Oldest, one.Oldest)
@@ -144,8 +142,7 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 // running is a running cluster as a Source.
 type running struct {
 	changelog.History
-	db    *client.Client
-	nodes int // that have sent an inventory
+	db *client.Client
 }
 
 func (r *running) Functions(ctx context.Context) ([]byte, error) {

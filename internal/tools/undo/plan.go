@@ -19,8 +19,6 @@ type Target struct {
 	key   *Key            // nil: all keys
 	// change is the index of the first excluded record in the partitions of key, or 0 for a time or an event.
 	change uint64
-	// keptOps is the number of ops of that record which the state includes nevertheless.
-	keptOps int
 }
 
 // isTime reports whether the target is the state at a time, rather than before an event or a change.
@@ -38,7 +36,7 @@ func At(t time.Time) Target { return Target{time: t.UnixMilli()} }
 // excludes reports whether a record is after the target. An event's batch stops the other partitions.
 func (t Target) excludes(partition int, r *changelog.Record) bool {
 	if t.change != 0 {
-		return r.Index > t.change || (r.Index == t.change && t.keptOps == 0)
+		return r.Index >= t.change
 	}
 	if t.event != 0 {
 		return partition == 0 && r.Index >= t.event

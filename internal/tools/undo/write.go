@@ -158,16 +158,9 @@ func (p *Plan) newWriter(out output, only Selection) *writer {
 	}
 }
 
-// eachOp visits the ops of a record that are before the target.
+// eachOp visits the ops of a record.
 func (w *writer) eachOp(r *changelog.Record, visit func(*redo.Op) error) error {
-	count := 0
-	return w.ops.Each(r, func(op *redo.Op) error {
-		count++
-		if r.Index == w.target.change && count > w.target.keptOps {
-			return nil
-		}
-		return visit(op)
-	})
+	return w.ops.Each(r, visit)
 }
 
 // emit passes the selected keys of a table to w.out, as far as they belong to a partition.
