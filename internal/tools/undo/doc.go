@@ -20,10 +20,10 @@
 //
 // Write replays one partition at a time. It loads only the selected keys and the keys that they were derived from, for
 // example by RENAME or SWAPDB (needs.go). It skips large values of other keys without reading them into memory, except
-// in the records of an archive, and frees keys as they expire. So its peak is the largest size that the needed keys of
-// a partition had between the base snapshot and the cut. A partition that was split off after its parent's base
-// snapshot begins with a copy of the parent's keys, and needs the memory of both. If Past.FreeMemory runs out, the
-// replay stops with ErrMemory.
+// in the records of an archive, and frees keys as they expire. It also skips most keys that expire before the state is
+// used (expiry.go). So its peak is the largest size that the needed keys of a partition had between the base snapshot
+// and the cut. A partition that was split off after its parent's base snapshot begins with a copy of the parent's
+// keys, and needs the memory of both. If Past.FreeMemory runs out, the replay stops with ErrMemory.
 //
 // # Invariants
 //

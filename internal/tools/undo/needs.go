@@ -69,6 +69,9 @@ type needs struct {
 	earliest int64                // no later op is executed at an earlier time than this, in unix ms
 	pages    []neededPage         // newest first
 	children map[int]*needs       // of the partitions that are split off without a base snapshot
+
+	expiries map[string]finalExpiry // by stored key
+	swaps    []uint64               // the indexes of the records with a swap, newest first
 }
 
 // lifetime says where a name is live, and which part of the log encloses all places where it was.
@@ -163,6 +166,7 @@ func (n *needs) revert(s *step, index uint64) {
 // analyze returns what the replay of a partition needs, from an index to the cut.
 func (w *writer) analyze(ctx context.Context, partition int, after uint64) (*needs, error) {
 	n := &needs{only: &w.only, keys: map[string]*lifetime{}, earliest: math.MaxInt64, children: map[int]*needs{}}
+	n.expiries = map[string]finalExpiry{}
 	last := w.cut[partition].Index
 	n.add(changelog.StandbyKey, databaseSet(0), last) // for checkStandby
 	switch key := w.only.Key; {
@@ -248,7 +252,8 @@ func (w *writer) analyzeChild(ctx context.Context, n *needs, r *changelog.Record
 func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLive bool, err error) {
 	const accessBytes = 128 // about what a step and a lifetime need for a key, besides its name
 	n.earliest = min(n.earliest, r.Time)
-	err = w.eachOp(r, func(op *redo.Op) error {
+	defer w.flushReads()
+	err = w.eachOp(r, func(op *redo.Op, at opPosition) error {
 		switch op.Name {
 		case "time":
 			n.earliest = min(n.earliest, op.At)
@@ -256,12 +261,13 @@ func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLiv
 			steps = append(steps, step{databases: databaseSet(op.A)})
 		case "swap":
 			steps = append(steps, step{databases: databaseSet(op.A, op.B), isSwap: true})
+			n.swaps = append(n.swaps, r.Index)
 		}
 		isStep := len(op.Accesses) > 1
 		for _, a := range op.Accesses {
 			writesLive = writesLive || (a.Writes && n.isLive(a.Key))
 			if a.Reads {
-				w.read.add(a.Key)
+				w.noteRead(n, r, at, op, a.Key)
 			} else {
 				isStep = isStep || n.isNamed(a.Key)
 			}
@@ -284,19 +290,22 @@ func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLiv
 // only keeps expired keys for longer.
 type nameSet [1 << 20]byte
 
-func (s *nameSet) locate(stored []byte) (cell *byte, bit byte) {
+func nameHash(stored []byte) uint32 {
 	_, name := database.Split(stored)
-	hash := crc32.ChecksumIEEE(name)
+	return crc32.ChecksumIEEE(name)
+}
+
+func (s *nameSet) locate(hash uint32) (cell *byte, bit byte) {
 	return &s[hash/8%uint32(len(s))], 1 << (hash % 8)
 }
 
-func (s *nameSet) add(stored []byte) {
-	cell, bit := s.locate(stored)
+func (s *nameSet) add(hash uint32) {
+	cell, bit := s.locate(hash)
 	*cell |= bit
 }
 
 func (s *nameSet) mayHave(stored []byte) bool {
-	cell, bit := s.locate(stored)
+	cell, bit := s.locate(nameHash(stored))
 	return *cell&bit != 0
 }
 

@@ -34,6 +34,7 @@ type replay struct {
 
 // fromBase replays a partition and its children without a base snapshot, and passes their keys to w.out.
 func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) error {
+	w.expiryBytes = 0
 	n, err := w.analyze(ctx, base.Partition, base.Index)
 	if err != nil {
 		return err
@@ -62,7 +63,7 @@ func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) erro
 		return err
 	}
 	wantsLarge := func(e *store.Entry, valueBytes int64) (bool, error) {
-		if !r.needs.isLive(e.Key) || r.isExpired(e.Key, e.ExpireAt) {
+		if !r.needsInitial(e.Key) || r.isExpired(e.Key, e.ExpireAt) {
 			return false, r.load([]store.Entry{*e})
 		}
 		return true, r.memory.reserve(loadCopies * valueBytes)
@@ -78,11 +79,16 @@ func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) erro
 	return err
 }
 
+// needsInitial reports whether the value that a key has at the start of the replay can affect the result.
+func (r *replay) needsInitial(stored []byte) bool {
+	return r.needs.isLive(stored) && !r.isDiscardedAfter(stored, opPosition{})
+}
+
 // load stores the live entries among some from the start of the replay. It overwrites the slice.
 func (r *replay) load(entries []store.Entry) error {
 	kept := entries[:0]
 	for _, e := range entries {
-		if !r.needs.isLive(e.Key) {
+		if !r.needsInitial(e.Key) {
 			continue
 		}
 		if !r.isExpired(e.Key, e.ExpireAt) {
@@ -100,8 +106,7 @@ func (r *replay) load(entries []store.Entry) error {
 // isExpired reports whether the value of a key is useless: it expires before anybody uses the result, and no op can
 // extend its life or copy it. If the key is still part of the state, it gets an empty string as its value.
 func (w *writer) isExpired(stored []byte, expireAt int64) bool {
-	unusedFrom := max(w.Time.UnixMilli(), w.only.ExpiredBy)
-	return command.Expired(expireAt, unusedFrom) && !w.clockWentBack && !w.read.mayHave(stored)
+	return w.expiresUnused(expireAt) && !w.clockWentBack && !w.read.mayHave(stored)
 }
 
 func (w *writer) isInState(expireAt int64) bool {
@@ -165,15 +170,17 @@ func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 		}
 		return errors.Join(err, r.memory.check(r.tables.Resident()))
 	}
-	err := r.eachOp(record, func(op *redo.Op) error {
+	err := r.eachOp(record, func(op *redo.Op, at opPosition) error {
 		if op.Name == "time" {
 			opTime = op.At
 		}
-		writesLive := func(a redo.Access) bool { return a.Writes && r.needs.mayBeLive(a.Key, page, record.Index) }
+		writesLive := func(a redo.Access) bool {
+			return a.Writes && r.needs.mayBeLive(a.Key, page, record.Index) && !r.isDiscardedAfter(a.Key, at)
+		}
 		if len(op.Accesses) > 0 && !slices.ContainsFunc(op.Accesses, writesLive) {
 			return nil
 		}
-		if err := r.add(op); err != nil || len(r.wanted) < applyBytes {
+		if err := r.add(op, at); err != nil || len(r.wanted) < applyBytes {
 			return err
 		}
 		return apply()
@@ -185,8 +192,9 @@ func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 }
 
 // add appends an op to r.wanted.
-func (r *replay) add(op *redo.Op) (err error) {
-	if setsValue := op.Name == "put" || op.Name == "store"; setsValue && r.isExpired(op.Key, op.At) {
+func (r *replay) add(op *redo.Op, at opPosition) (err error) {
+	setsValue := op.Name == "put" || op.Name == "store"
+	if (setsValue && r.isExpired(op.Key, op.At)) || r.finalExpiryOf(op.Key, at) == at {
 		r.wanted = command.AppendDelete(r.wanted, op.Key, command.DeleteOp{})
 		if r.isInState(op.At) {
 			r.wanted = command.AppendPut(r.wanted, op.Key, nil, command.PutOp{ExpireAt: op.At})

@@ -169,9 +169,16 @@ func TestReplay_OfSomeKeysEqualsTheWholeState(t *testing.T) {
 		"BITOP XOR A B C", "MSETNX A N B N", "MSETEX 2 A N B N XX KEEPTTL", "HSET A N N", "SORT A BY nosort STORE B",
 	}
 	seed := suite.Seed(t)
-	for round := range uint64(150) {
+	for round := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, round))
 		j := newJournal(t)
+		templates := templates
+		if round%2 == 1 { // with few commands that have several keys, more expiries are final
+			templates = []string{
+				"SET A N", "APPEND A N", "HSET A N N", "PEXPIRE A 9", "PEXPIRE A 40", "PEXPIRE A 60 NX", "PERSIST A",
+				templates[random.IntN(len(templates))],
+			}
+		}
 		j.lag = random.Int64N(2) * 30
 		randomKey := func(partition int) string {
 			for {
@@ -244,6 +251,11 @@ func TestReplay_LoadsOnlyWhatTheResultDependsOn(t *testing.T) {
 		{"flushed keys", Selection{}, []string{"SET big HUGE", "snapshot", "flush", "SET k 1"}, false},
 		{"expired", Selection{}, []string{"SET a HUGE PX 9", "snapshot", "SET b HUGE PX 9", "wait", "SET k 1"}, false},
 		{"a key that was kept alive", Selection{}, []string{"SET a HUGE PX 9", "PERSIST a", "wait", "SET k 1"}, true},
+		{"a separate expiry", Selection{}, []string{"SET a HUGE", "PEXPIRE a 9", "wait", "SET k 1"}, false},
+		{"an expiry in the same record", Selection{}, []string{"HSET a f HUGE; PEXPIRE a 9", "wait", "SET k 1"}, false},
+		{"renewed", Selection{ExpiredBy: 1 << 62}, []string{"SET a HUGE", "snapshot", "EXPIRE a 5", "EXPIRE a 9"}, false},
+		{"a canceled expiry", Selection{}, []string{"SET a HUGE; PEXPIRE a 9; PERSIST a", "wait", "SET k 1"}, true},
+		{"an expired source", Selection{}, []string{"SET a HUGE", "COPY a b", "PEXPIRE a 9", "wait", "SET k 1"}, true},
 		{"keys that expire before they are used", Selection{ExpiredBy: 1 << 62}, []string{"SET a HUGE EX 99"}, false},
 	} {
 		j := newJournal(t)
@@ -273,7 +285,8 @@ func TestReplay_FreesKeysAsTheyExpire(t *testing.T) {
 		j := newJournal(t)
 		for i := range 400 {
 			j.Now++
-			j.do(fmt.Sprint("APPEND ", i, " ", strings.Repeat("x", 10_000)), fmt.Sprint("PEXPIRE ", i, " ", ttl))
+			j.do(fmt.Sprint("SET ", i, " x"), fmt.Sprint("PEXPIRE ", i, " ", ttl))
+			j.do(fmt.Sprint("APPEND ", i, " ", strings.Repeat("x", 10_000))) // so the expiry is not final
 		}
 		fits := ttl == "5"
 		if err := j.replay(Selection{}, func() int64 { return 0 }); (err == nil) != fits {

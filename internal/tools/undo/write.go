@@ -146,6 +146,9 @@ type writer struct {
 
 	// These are results of the analysis.
 	read          *nameSet // the keys whose value or expiry is used by an op
+	recordReads   []uint32 // the nameHash of the keys that the current record adds to read
+	sources       *nameSet // the keys that are read by an op with several keys
+	expiryBytes   int      // see maxExpiryBytes
 	clockWentBack bool
 	stepBytes     int64 // an upper bound for the memory that it has used
 }
@@ -154,19 +157,20 @@ func (p *Plan) newWriter(out output, only Selection) *writer {
 	return &writer{
 		Plan: p, out: out, only: only, cut: byPartition(p.Cut),
 		ops: redo.OpReader{Commands: types.Table()}, applier: redo.NewApplier(types.Table()),
-		tables: store.NewMemory(0), memory: memoryGuard{free: p.past.FreeMemory}, read: new(nameSet),
+		tables: store.NewMemory(0), memory: memoryGuard{free: p.past.FreeMemory},
+		read: new(nameSet), sources: new(nameSet),
 	}
 }
 
 // eachOp visits the ops of a record that are before the target.
-func (w *writer) eachOp(r *changelog.Record, visit func(*redo.Op) error) error {
+func (w *writer) eachOp(r *changelog.Record, visit func(*redo.Op, opPosition) error) error {
 	count := 0
 	return w.ops.Each(r, func(op *redo.Op) error {
 		count++
 		if r.Index == w.target.change && count > w.target.keptOps {
 			return nil
 		}
-		return visit(op)
+		return visit(op, opPosition{r.Index, count})
 	})
 }
 
