@@ -39,6 +39,8 @@ renders backup.enabled=false 'name: vega-undo'
 renders clusterDomain=example.test ',$(POD).vega-nodes.$(NAMESPACE).svc.example.test'
 renders global.imageRegistry=mirror,global.unknown=1,image.registry=host '"mirror/vegadb:latest"'
 renders global.imageRegistry=mirror,image.repository=host:5000/team/vegadb '"mirror/team/vegadb:latest"'
+renders global.imageRegistry=mirror.test/ '"mirror.test/vegadb:latest"'
+renders podLabels=null,podAnnotations=null,commonLabels=null 'kind: StatefulSet'
 renders 'global.imagePullSecrets={shared},imagePullSecrets[0].name=own' '- name: shared'
 renders 'extraContainers[0].name=sidecar,extraVolumes[0].name=cache' '- name: sidecar'
 renders networkPolicy.enabled=true 'policyTypes: [Ingress]'
@@ -61,6 +63,25 @@ for release in vega "$(printf 'long%.0s' {1..13})"; do
 		(($(grep -oE "$field: [a-z0-9-]+$" "$work/output" | sort -u | wc -l) == 2)) || fail "the aliases of $release lack two valid values of $field"
 	done
 done
+
+# A copy of the chart looks up its pods in the values, so that the upgrade check runs without a cluster.
+cp -r $chart "$work/upgrade"
+rm "$work/upgrade/values.schema.json"
+sed -i -e 's/$set := lookup .* -}}/$set := dict "spec" (dict "replicas" .Values.replicaCount) -}}/' \
+	-e 's/$pod := lookup .* -}}/$pod := ternary dict (first $).Values.ready (lt . (int (first $).Values.down)) -}}/' \
+	"$work/upgrade/templates/_upgrade.tpl"
+echo '{{ include "vegadb.checkRestart" (list . "new") }}' >"$work/upgrade/templates/check.yaml"
+while read -r pods down want; do
+	got=$(helm template vega "$work/upgrade" --set "$minimum,replicaCount=$pods,down=$down" \
+		--set-json 'ready={"metadata": {}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}}' 2>&1) || true
+	[[ $got == *"$want"* ]] || fail "with $down of $pods pods down, the output lacks $want: $got"
+done <<END
+3 0 kind: StatefulSet
+3 1 this upgrade would restart
+3 2 kind: StatefulSet
+4 2 this upgrade would restart
+4 3 kind: StatefulSet
+END
 
 refuses resources.limit.memory=1Gi limit
 refuses networkPolicy.enable=true enable

@@ -132,7 +132,7 @@ tolerations: {{- toYaml . | nindent 2 }}
   {{- $registry = . -}}
   {{- $repository = regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "" -}}
 {{- end -}}
-image: "{{ with $registry }}{{ . }}/{{ end }}{{ $repository }}
+image: "{{ with $registry }}{{ trimSuffix "/" . }}/{{ end }}{{ $repository }}
 {{- if not (base $repository | contains ":") }}:{{ $image.tag | default .Chart.AppVersion | toJson | trimAll "\"" }}{{ end }}"
 {{- with $image.pullPolicy }}
 imagePullPolicy: {{ . }}

@@ -32,8 +32,9 @@ missing pods can cost a partition its majority, however large the cluster is.
 
 Kubernetes replaces outdated pods from the highest number to the lowest, and waits for each one to become
 ready, but ignores the pods with lower numbers. So an upgrade is safe if it reaches every pod that is down
-before it restarts a ready one. That includes the upgrade that repairs a failed rollout. If most pods are
-down, there is no majority left to protect.
+before it restarts a ready one. That includes the upgrade that repairs a failed rollout. If more than half of
+the pods are down, the upgrade is allowed, because it may be the only repair. Exactly half is not enough:
+two of four pods still hold a majority of some partitions.
 
 Arguments: the context, and the checksum of the new pod template.
 */}}
@@ -63,8 +64,8 @@ Arguments: the context, and the checksum of the new pod template.
       {{- $conflict = printf "restart %s while these pods are not ready: %s" $podName (join ", " $down) -}}
     {{- end -}}
   {{- end -}}
-  {{- $hasMajority := lt (mul 2 (len $down)) $count -}}
-  {{- if and $conflict $hasMajority -}}
+  {{- $mostAreDown := gt (mul 2 (len $down)) $count -}}
+  {{- if and $conflict (not $mostAreDown) -}}
     {{- $override := printf "To accept an outage, set allowOutageInRevision=%d" .Release.Revision -}}
     {{- fail (printf "this upgrade would %s. That can stop the cluster, so repair them first. %s" $conflict $override) -}}
   {{- end -}}

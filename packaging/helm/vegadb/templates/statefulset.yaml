@@ -126,8 +126,8 @@ volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 2 }}
 
 {{- $name := include "vegadb.name" . -}}
 {{- $pod := include "vegadb.serverPod" . -}}
-{{- $labels := merge (include "vegadb.selector" . | fromYaml) .Values.podLabels (include "vegadb.labels" . | fromYaml) -}}
-{{- $annotations := merge (dict) .Values.podAnnotations -}}
+{{- $labels := merge (include "vegadb.selector" . | fromYaml) (.Values.podLabels | default dict) (include "vegadb.labels" . | fromYaml) -}}
+{{- $annotations := merge (dict) (.Values.podAnnotations | default dict) -}}
 {{- if include "vegadb.connected" . -}}
   {{- /* The checksum tells the next upgrade which pods it would restart. */ -}}
   {{- $checksum := list $labels $annotations (fromYaml $pod) | toJson | sha256sum -}}
