@@ -43,6 +43,9 @@ type Reply struct {
 	Runs Runs
 	// Charged is the part of W that ChargeOutput has charged.
 	Charged int
+	// Pooled is set if W.Buf is from package buffers and the Backend keeps no reference to it. The session then returns
+	// it to the pool when the reply is in the output.
+	Pooled bool
 	// Owner is set by Client.Defer.
 	Owner interface{ Deliver() }
 }

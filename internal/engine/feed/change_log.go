@@ -54,13 +54,15 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 	return func(out *request.Reply) (err error) {
 		defer client.Give(feedRequestBytes)
 		out.W.Buf, err = h.reply()
+		out.Pooled = true
 		out.Waited = true
 		out.Position = p.Latest()
 		return cmp.Or(request.MayStillWatch(client, wire.OpHistory, nil, true), err)
 	}, nil
 }
 
-// reply returns an encoded wire.HistoryPiece.
+// reply returns an encoded wire.HistoryPiece in a buffer from the pool. A client may read a large record several times,
+// and that much garbage would make the server's heap grow.
 func (h *changeLogReader) reply() ([]byte, error) {
 	defer func() { buffers.Put(h.buffer) }()
 	piece, err := h.piece()
@@ -72,7 +74,8 @@ func (h *changeLogReader) reply() ([]byte, error) {
 	}
 	_, cluster := h.data.Node.Identity()
 	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // cannot fail: the node has formatted it
-	return piece.Append(nil), nil
+	const headBytes = len(piece.Cluster) + 8
+	return piece.Append(buffers.Get(headBytes + len(piece.Data))), nil
 }
 
 // fileBuffer returns the memory for one piece of a file, which is valid until the reply is encoded. It comes from the

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -151,6 +153,24 @@ func (f fixture) history(p *partition.Partition, after uint64) (changelog.Page, 
 		return changelog.Page{}, err
 	}
 	return changelog.DecodePage(piece.Data)
+}
+
+func TestHistory_TakesALargeReplyFromThePool(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		enginetest.Write(t, f.data, "SET k 1")
+		_, before := enginetest.Lookup(f.data, "k")
+		enginetest.Write(t, f.data, "SET k "+strings.Repeat("x", 100_000))
+		body := wire.HistoryBody{Partition: uint32(f.data.Partition([]byte("k")).Number), After: before}
+		run, err := f.History(&request.Query{Code: wire.OpHistory, Flags: wire.HistoryConfirm, ChangeLog: body}, f.client)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out := enginetest.NewReply()
+		err = run(out)
+		if want := buffers.Capacity(100_000); err != nil || !out.Pooled || cap(out.W.Buf) != want {
+			t.Errorf("error %v, Pooled %v, capacity %d; want a pooled buffer of %d", err, out.Pooled, cap(out.W.Buf), want)
+		}
+	})
 }
 
 func TestHistory_ReturnsTheWritesAfterAnIndex(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -159,6 +160,9 @@ func (s *Session) endPending(w *PendingReply) {
 	s.reserve(w, 0)
 	w.Charge(-w.cost)
 	if cap(w.Buf.Buf) > request.SmallReplyBytes {
+		if w.Reply.Pooled {
+			buffers.Put(w.Buf.Buf)
+		}
 		w.Buf.Buf = nil // nobody pays for it any more, and its request may still refer to w
 	}
 	hasEnough := q.freeCount >= maxFreeReplies || (q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers())
