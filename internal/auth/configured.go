@@ -31,7 +31,8 @@ import (
 // cluster since their lines in its own file did, and applies no edit to one of them. See docs/decisions/0108.
 //
 // A standalone node has no other nodes that could have applied its edit. So its command line and its redis.conf
-// have no conflicts: as in Redis, an edit replaces the users that it is about. See settingsDecide.
+// have no conflicts: as in Redis, an edit replaces the users that it is about. See settingsDecide. A rotation is the
+// exception, because a client has asked for both passwords.
 
 // record is what a node remembers about users from one start to the next. It is not replicated: if a
 // machine is set back, its old users file must return together with its old record.
@@ -197,7 +198,7 @@ func (m *Manager) isRotating(stored, configured userSet) bool {
 		slices.Equal(before.differing(configured), []string{DefaultName})
 	password := configured.defaultPasswords()
 	added := stored.defaultPasswords().includesAny(password) && !before.defaultPasswords().includesAny(password)
-	return onlyPassword && added && !m.settingsDecide()
+	return onlyPassword && added
 }
 
 const errWouldOpen = reason("the user default has a password or is off, and the new settings would let " +

@@ -3,6 +3,8 @@ package auth
 import (
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
 func TestRequirePass_IsAppliedWhenItIsEditedAndNeverReturnsByItself(t *testing.T) {
@@ -67,6 +69,31 @@ func TestRequirePass_KeepsBothPasswordsOfARotationUntilOneIsRemoved(t *testing.T
 			r.nodes[1].set("default <a")
 			r.want(DefaultName, "b")
 			restartAll("c", "c") // without an overlap, the first node replaces the password
+		})
+	}
+}
+
+func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
+	for _, peerAddr := range []string{config.PeerNone, "peers:1"} {
+		inBubble(t, func(t *testing.T, r *register) {
+			n := r.add("", "a")
+			n.settings.PeerAddr = peerAddr
+			restart := func(password, wantProblem, wantValid string) {
+				t.Helper()
+				n.settings.RequirePass = password
+				n.restart()
+				n.wantProblem(wantProblem)
+				r.want(DefaultName, wantValid)
+			}
+			n.set("default >b")
+			restart("b", "", "ab")
+			restart("b", "", "ab")
+			if peerAddr != config.PeerNone { // only a standalone node lets the setting decide
+				restart("c", "CONFIG SET requirepass", "ab")
+				n.set("default resetpass >c")
+			}
+			restart("c", "", "c")
+			restart("a", "", "a")
 		})
 	}
 }
