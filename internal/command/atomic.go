@@ -55,12 +55,21 @@ var limitErrors = [...]*resp.Error{
 
 // LimitError returns the error of the limit that has rejected a command, given its reply in RESP. It returns nil for
 // any other reply. It examines the reply because another node may have executed the command.
-func (s *Spec) LimitError(reply []byte) *resp.Error {
+func (s *Spec) LimitError(args [][]byte, reply []byte) *resp.Error {
+	if s.failsInRedis(args) {
+		return nil
+	}
+	return s.limitErrorIn(reply)
+}
+
+func (s *Spec) limitErrorIn(reply []byte) *resp.Error {
 	if len(reply) > 0 && reply[0] == '*' && s.Growth != nil && !s.ReturnsData {
 		reply = reply[bytes.LastIndexByte(reply[:len(reply)-1], '\n')+1:] // BF.MADD ends its array with the error
 	}
 	return ParseLimitError(reply)
 }
+
+func (s *Spec) failsInRedis(args [][]byte) bool { return s.ExceedsRedis != nil && s.ExceedsRedis(args) }
 
 // ParseLimitError returns the error of a limit if that is the whole reply, and otherwise nil.
 func ParseLimitError(reply []byte) *resp.Error {
@@ -104,12 +113,18 @@ func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replie
 // measure returns the size of an entry's replies in a dry run, and the error of the first op that a limit rejects.
 func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int64, exceeded *resp.Error) {
 	var specs []*Spec
-	_ = eachOp(a.Commands(), entry, func(o *op) { specs = append(specs, o.callSpec()) })
+	_ = eachOp(a.Commands(), entry, func(o *op) {
+		spec := o.callSpec()
+		if spec != nil && spec.failsInRedis(o.args) {
+			spec = nil
+		}
+		specs = append(specs, spec)
+	})
 	a.dryRun(t, index, entry, SinkFunc(func(i int, r *Result) {
 		bytes += int64(len(r.Bytes)) + ElementOverhead
-		if r.Kind == ResultReply {
-			exceeded = cmp.Or(exceeded, specs[i].LimitError(r.Bytes))
-		} else if r.Status == wire.TooLarge {
+		if r.Kind == ResultReply && specs[i] != nil {
+			exceeded = cmp.Or(exceeded, specs[i].limitErrorIn(r.Bytes))
+		} else if r.Kind != ResultReply && r.Status == wire.TooLarge {
 			exceeded = cmp.Or(exceeded, ErrStringTooLarge)
 		}
 	}))

@@ -263,9 +263,11 @@ func TestBlockingPop_NeverAnswersNilWhileItsOutcomeIsUnknown(t *testing.T) {
 				admin.WantWords("1", "CLIENT UNBLOCK "+id)
 			}
 			reply := c.Receive()
-			if took := time.Since(began); !resptest.Lost(reply) || (took-wait).Abs() > time.Second {
-				t.Errorf("got %q after %v, want the cut-off router to disconnect after %v", reply, took, wait)
+			isUnknown := strings.Contains(reply, "may or may not have taken effect")
+			if took := time.Since(began); !isUnknown || (took-wait).Abs() > time.Second {
+				t.Errorf("got %q after %v, want an unknown outcome after %v", reply, took, wait)
 			}
+			c.WantClosed()
 		})
 	}
 }

@@ -172,6 +172,7 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			node := vegadbtest.Start(t, func(c *vegadb.Config) {
+				c.MaxValueBytes = 1 << 20
 				c.OutputLimit = 8 << 20
 				c.WriteTimeout = time.Second
 				if secure {

@@ -12,9 +12,10 @@ func moreStringCommands() []*command.Spec {
 		{
 			Name: "setrange", Flags: command.GrowingWrite, KeyFlags: "RW update",
 			Since: "2.2.0", Complexity: "O(N), N being the number of bytes written", Syntax: "key offset:integer value",
-			Summary: "Overwrites a part of a string, which grows with zero bytes if needed.",
-			Do:      doSetRange,
-			Growth:  setRangeGrowth,
+			Summary:      "Overwrites a part of a string, which grows with zero bytes if needed.",
+			Do:           doSetRange,
+			ExceedsRedis: setRangeExceedsRedis,
+			Growth:       setRangeGrowth,
 		},
 		{
 			Name: "substr", Like: "getrange",
@@ -56,6 +57,12 @@ func moreStringCommands() []*command.Spec {
 			Do:      doLCS,
 		},
 	}
+}
+
+// setRangeExceedsRedis is Spec.ExceedsRedis for SETRANGE.
+func setRangeExceedsRedis(args [][]byte) bool {
+	offset, _ := resp.ParseInt(args[2])
+	return offset > redisStringBytes-int64(len(args[3]))
 }
 
 func doSetRange(c *command.Call) {
