@@ -105,8 +105,12 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		large := strings.Repeat("x", burstJobBytes)
 		conn.Want("+OK", "SET large", large)
 		conn.Want(1, "RPUSH small job")
+		defer suite.Eventually(t, "the end of the stalled clients and their replies", func() bool {
+			return !strings.Contains(conn.Do("CLIENT LIST"), "name=stalled") &&
+				strings.Contains(conn.Do("INFO memory"), "output_held:0\r\n")
+		})
 		for range burstWorkers / 2 {
-			stalled := resptest.Dial(t, addr)
+			stalled := resptest.Dial(t, addr, "CLIENT SETNAME stalled")
 			defer stalled.Close()
 			stalled.SendAll("GET large", "GET large")
 		}

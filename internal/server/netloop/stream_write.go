@@ -82,7 +82,11 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	if l.unsent.len() > 0 || (st.Is(CanResume) && !l.exceedsAllowance(st.Held)) {
 		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
 	}
-	timeutil.Signal(l.more)
+	// The reader wakes the writer whenever it runs, so waking it in vain would make both spin.
+	readerWaits := !st.Is(CanResume|Closing) && (st.Is(InputFull) || (l.outputIsFull(st) && !st.buffersInput()))
+	if len(out) > 0 || !readerWaits {
+		timeutil.Signal(l.more)
+	}
 	finished := st.Over() || (readerGone && st.Idle())
 	return out, l.broken || (finished && l.unsent.len() == 0)
 }
