@@ -106,8 +106,8 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		conn.Want("+OK", "SET large", large)
 		conn.Want(1, "RPUSH small job")
 		defer suite.Eventually(t, "the end of the stalled clients and their replies", func() bool {
-			return !strings.Contains(conn.Do("CLIENT LIST"), "name=stalled") &&
-				strings.Contains(conn.Do("INFO memory"), "output_held:0\r\n")
+			_, held, reported := strings.Cut(conn.Do("INFO memory"), "output_held:") // not by a router
+			return !strings.Contains(conn.Do("CLIENT LIST"), "name=stalled") && (!reported || held[0] == '0')
 		})
 		for range burstWorkers / 2 {
 			stalled := resptest.Dial(t, addr, "CLIENT SETNAME stalled")

@@ -140,7 +140,7 @@ func (l *Limiter) UnderPressure() bool {
 	if limit < MinLimit {
 		return false
 	}
-	evictionLags := l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.CanEvict()
+	evictionLags := l.Usage.Over() && l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.CanEvict()
 	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags || l.awaitsIndexes(0)
 }
 

@@ -99,9 +99,13 @@ func (l *loop) pauseAccepting(err error) {
 	time.AfterFunc(acceptAgain, func() { l.post(func() { listen(unix.EPOLLIN) }) })
 }
 
-// maxUnsentInKernel limits the bytes that a socket keeps for a client that does not read. A container pays for them,
-// and the default is 4 MiB for each connection. Bytes in flight do not count, so a long link stays fast.
-const maxUnsentInKernel = 64 << 10
+// maxUnsentInKernel returns how many bytes a socket may keep for a client that does not read. A
+// container pays for them, and Linux's default of 4 MiB for each connection would exhaust a small
+// one. A higher limit saves system calls for large replies, so it grows with the memory for buffers.
+// Bytes in flight do not count, so a long link stays fast.
+func (l *loop) maxUnsentInKernel() int {
+	return int(min(max(l.opts.Buffers.MinCapacity()/256, 64<<10), 4<<20))
+}
 
 // adopt adds a new connection to this loop.
 func (l *loop) adopt(fd int) {
@@ -115,7 +119,7 @@ func (l *loop) adopt(fd int) {
 	if idle := l.opts.Settings.Current().TCPKeepalive; idle != config.DefaultTCPKeepalive && remote != UnixPeer() {
 		setKeepalive(fd, idle) // after an error, the connection keeps the listener's options
 	}
-	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentInKernel) // fails for Unix sockets
+	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, l.maxUnsentInKernel()) // fails for Unix sockets
 	ses, refusal := l.opts.Host.Accept(c, remote, local)
 	if ses == nil && l.opts.TLS != nil { // the reason would cost a handshake
 		unix.Close(fd)
