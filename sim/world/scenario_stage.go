@@ -105,6 +105,9 @@ func (s *stage) opening() time.Duration {
 	if len(s.Accounts) > 0 {
 		return 3 * opening // leaders must move first
 	}
+	if s.w.cfg.Nodes > 3 {
+		return opening + time.Second // the last nodes become voters in a later step
+	}
 	return opening
 }
 
