@@ -147,6 +147,10 @@ test-cluster: ## built servers under kills, cut networks and bad disks, TIME for
 test-memory: ## full servers in real cgroups: is any killed? (RUN=256MiB/three/hashes/split; ARGS="-sizes 4096"; Linux, root)
 	$(TEST) -tags memory -count=1 -timeout 0 -v ./test/memory -run 'FullContainer_/$(RUN)' $(ARGS)
 
+.PHONY: test-large
+test-large: ## three nodes with 3 GiB each under load: restarts, a pause, a replacement, growth and a backup (ARGS="-container 512"; Linux, root, 18 GiB of memory, 60 GiB of disk)
+	$(TEST) -tags memory -count=1 -timeout 0 -v ./test/memory -run Large_ -step-timeout 30m $(ARGS)
+
 .PHONY: test-upgrade
 test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/upgrade.md describes it (FROM=49169590; Linux, root, iproute2)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \

@@ -85,10 +85,10 @@ func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
 func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 	const flags = "-partitions 1 -faults kill,links -features auto-splits,zones "
 	passUntil(t, suite.Size(2, 5), flags+"-nodes 5", "split for balance")
-	three := pass(t, suite.Size(1, 20), flags+"-nodes 3 -rate 200") // they need no balance
+	busy := pass(t, suite.Size(1, 20), flags+"-nodes 4 -rate 200")
 	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
-		if three.Events["split for "+reason] == 0 {
-			t.Errorf("no split for %s:\n%v", reason, &three)
+		if busy.Events["split for "+reason] == 0 {
+			t.Errorf("no split for %s:\n%v", reason, &busy)
 		}
 	}
 }

@@ -63,25 +63,32 @@ func (r *row) snapshot(t *testing.T) {
 
 // router repeats manyClients through a router in a cgroup of its own.
 func (r *row) router(t *testing.T) {
+	r.startRouter(t)
+	r.manyClients(t)
+	r.replace(t, 8*mib)
+}
+
+// startRouter makes the row's clients use a new router until the test ends.
+func (r *row) startRouter(t *testing.T) {
 	node := r.addr
-	defer func() { r.addr = node }()
 	port := testports.Take(t, 2)
 	r.addr = fmt.Sprint("127.0.0.1:", port)
 	admin := fmt.Sprint("127.0.0.1:", port+1)
 	command := []string{clustertest.Router(t), "--cluster", node, "--addr", r.addr, "--admin-addr", admin}
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	must(t, err)
-	defer log.Close()
 	router, err := clustertest.StartProgram(slices.Concat(r.inCgroup, command), nil, log)
 	must(t, err)
-	defer router.Wait()
-	defer router.Signal(syscall.SIGKILL)
+	t.Cleanup(func() {
+		router.Signal(syscall.SIGKILL)
+		router.Wait()
+		log.Close()
+		r.addr = node
+	})
 	must(t, clustertest.Poll(within(t), func() error {
 		_, err := clustertest.Fetch(t.Context(), admin+"/readyz")
 		return err
 	}))
-	r.manyClients(t)
-	r.replace(t, 8*mib)
 }
 
 // slowBackup lets the client run for only a quarter of the time.

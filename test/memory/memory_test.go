@@ -13,6 +13,8 @@
 //	size/huge-TYPE          a few very large collections
 //	size/burst-jobs         200 workers pop a large job each; no job may be lost
 //	size/burst-batches      the same with many small jobs
+//
+// The package also contains "make test-large", which takes a cluster with gigabytes of data through routine operations.
 package memory
 
 import (
@@ -225,9 +227,8 @@ func (r *row) settle(t *testing.T) {
 // logPeak samples the memory that the kernel cannot reclaim, until stop is called.
 func (r *row) logPeak(t *testing.T) (stop func()) {
 	peak := 0
-	nodes := r.Nodes()
 	end := timeutil.Every(20*time.Millisecond, func() {
-		for _, n := range nodes {
+		for _, n := range r.Nodes() {
 			var mapped, resident, fromFiles int
 			statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Pid())) // the node may be restarting
 			fmt.Sscan(string(statm), &mapped, &resident, &fromFiles)

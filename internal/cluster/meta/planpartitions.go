@@ -96,7 +96,9 @@ func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move
 		switch {
 		case paused, !p.majority(pl.Target), !p.majority(target):
 		case votersDiffer(pl.Target, target):
-			byUrgency[why] = append(byUrgency[why], move{i, target})
+			if why != rebalancing || !p.rebalancingWaits {
+				byUrgency[why] = append(byUrgency[why], move{i, target})
+			}
 		case !p.sameOrder(pl.Target, target) && p.mayReorder(pl.Target, desired[i]):
 			reorders = append(reorders, move{i, target})
 		}

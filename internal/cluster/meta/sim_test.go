@@ -28,6 +28,8 @@ type sim struct {
 	// together is View.LeadersTogether.
 	together bool
 	rules    SplitRules
+	// freeSlots is how many slots' worth of data a split can copy. Zero means that the partitions are empty.
+	freeSlots int
 	// zone returns the zone of a node that joins; nil: one of three, in turn.
 	zone func(node int) string
 	// check is called after each step of a group; it may be nil.
@@ -62,8 +64,16 @@ func (s *sim) view() *View {
 	v.LeadersTogether = s.together
 	v.SplitRules = s.rules
 	v.Usage = map[int]*Usage{}
+	slots := s.Slots()
 	for i := range s.Placements {
 		v.Usage[i] = &Usage{FreeBytes: math.MaxInt64}
+		if first, last := slots.Range(min(i, slots.Len()-1)); s.freeSlots > 0 && first <= last {
+			u := &Usage{Bytes: int64(last-first) + 1, FreeBytes: int64(s.freeSlots), Observed: true}
+			for slot := first; slot <= last; slot += narrowest {
+				u.Slots = append(u.Slots, slot)
+			}
+			v.Usage[i] = u
+		}
 	}
 	for id, up := range s.up {
 		v.Alive[id] = up

@@ -1,9 +1,13 @@
 package meta
 
-import "github.com/prakashpandey/vegadb/internal/cluster/ring"
+import (
+	"math/bits"
 
-// This file decides when and at which slot a partition is split automatically. docs/decisions/0069 has the
-// reasons.
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// This file decides when and at which slot a partition is split automatically. Decisions 0069 and 0161
+// give the reasons.
 
 // SplitRules are the settings of automatic splits. The zero value splits nothing.
 type SplitRules struct {
@@ -14,13 +18,19 @@ type SplitRules struct {
 	// PerNode is a minimum of partitions for each node. Partitions are split until it is reached, even if their
 	// requests would then use several partitions.
 	PerNode int
+	// SpreadLeaders is set if the operator wants the leaders on different nodes. Only then does a split for load help
+	// a cluster in which every node stores every partition.
+	SpreadLeaders bool
 }
 
 // Usage is what the nodes have measured about a partition.
 type Usage struct {
-	// Bytes is its size, and Slots are those of some of its keys, chosen at random.
+	// Bytes is the partition's size. Slots is a sample of its slots in which each element represents an equal share of
+	// those bytes. The leader measures Slots only when a split depends on it.
 	Bytes int64    `json:"bytes,omitempty"`
 	Slots []uint16 `json:"slots,omitempty"`
+	// Capacity is the number of bytes that the partition's table can address. Zero means unknown.
+	Capacity int64 `json:"capacity,omitempty"`
 	// FreeBytes is the number of bytes that each replica's node can copy within its memory limit.
 	FreeBytes int64 `json:"room"`
 	// Observed is set if its leader has counted requests for long enough.
@@ -65,7 +75,7 @@ type SplitObstacle uint8
 // The obstacles.
 const (
 	NoObstacle    SplitObstacle = iota
-	Unobserved                  // its requests are not known yet
+	Unobserved                  // its requests or the sizes of its slots are not known yet
 	RequestsCross               // too many of its requests would need the coordinator
 	NoMemory                    // a node has no memory for the copy
 )
@@ -91,6 +101,9 @@ const (
 	crossPartitionPercent = 40
 	// halfPercent of the keys, or of the requests, must be in the smaller half for a split to help.
 	halfPercent = 20
+	// capacityShare is the fraction of its table's capacity at which a partition is always split. It is low because
+	// the large collections of both halves keep sharing one heap until the node restarts.
+	capacityShare = 4
 	// narrowest is the fewest slots that an automatic split gives to a partition.
 	narrowest = ring.Slots / 1024
 )
@@ -117,8 +130,10 @@ func (c *splitPolicy) judge(first, last uint16, u *Usage, crossed bool) SplitVer
 		v.Obstacle = Unobserved
 	case optional && u.obstacle() != NoObstacle:
 		v.Obstacle = u.obstacle()
+	case v.Reason != ForLoad && u.Bytes > 0 && len(u.Slots) == 0:
+		v.Obstacle = Unobserved
 	default:
-		v.At, v.Obstacle = u.border(last, width)
+		v.At, v.Obstacle = u.border(last, width, v.Reason == ForSize && !c.tooWide(width))
 	}
 	return v
 }
@@ -139,25 +154,35 @@ func (c *splitPolicy) reason(first uint16, width int, u *Usage) SplitReason {
 	return ""
 }
 
+// spreadsData reports whether the cluster has more nodes than replicas. Otherwise every node stores all data,
+// however it is partitioned.
+func (c *splitPolicy) spreadsData() bool { return c.nodes > c.replicas }
+
 // tooWide reports whether partitions with so many slots are too few to spread evenly over the nodes. Every
-// partition of that width is halved, so the partitions stay equal. If every node has all data, there is nothing
-// to balance.
+// partition of that width is halved, so the partitions stay equal.
 func (c *splitPolicy) tooWide(width int) bool {
-	if c.nodes <= c.replicas {
+	if !c.spreadsData() {
 		return false
 	}
 	wanted := max(c.nodes, (replicasPerNode*c.nodes+c.replicas-1)/c.replicas)
 	return (width-1)*wanted >= ring.Slots // the widths of equal partitions differ by one
 }
 
-// tooLarge is false for a partition whose keys would stay together, such as those of one hash tag.
+// tooLarge reports whether a partition should be split for its size. It returns false if nearly all bytes would stay
+// in one half, for example because of a huge key or a hash tag. Until that is known, it returns true.
 func (c *splitPolicy) tooLarge(middle uint16, u *Usage) bool {
-	return c.Bytes > 0 && u.Bytes >= c.Bytes && divided(u.keysFrom(middle), int64(len(u.Slots)))
+	aboveSetting := c.spreadsData() && c.Bytes > 0 && u.Bytes >= c.Bytes
+	nearCapacity := u.Capacity > 0 && u.Bytes >= u.Capacity/capacityShare
+	helps := len(u.Slots) == 0 || divided(u.samplesFrom(middle), int64(len(u.Slots)))
+	return (aboveSetting || nearCapacity) && helps
 }
 
 // tooHot reports whether a partition has been busy for a minute, and another node could take a part of
 // its requests: it has more than one node's share of them, and they are not for one key.
 func (c *splitPolicy) tooHot(u *Usage) bool {
+	if !c.spreadsData() && !c.SpreadLeaders {
+		return false
+	}
 	busy := c.PerSecond > 0 && min(u.Recent.PerSecond, u.Minute.PerSecond) >= c.PerSecond
 	aboveShare := u.Minute.PerSecond*int64(c.nodes) > c.perSecond*5/4
 	return busy && aboveShare && divided(u.Minute.Upper, u.Minute.All)
@@ -175,29 +200,41 @@ func (u *Usage) obstacle() SplitObstacle {
 	switch {
 	case u.Recent.cross(crossPartitionPercent) || u.Minute.cross(crossPartitionPercent):
 		return RequestsCross
-	case !u.Observed && (len(u.Slots) > 0 || u.Minute.All > 0):
+	case !u.Observed && (u.Bytes > 0 || u.Minute.All > 0):
 		return Unobserved
 	}
 	return NoObstacle
 }
 
-// border returns the middle slot, or a higher one if the nodes lack the memory to copy a half.
-func (u *Usage) border(last uint16, width int) (uint16, SplitObstacle) {
-	for moving := (width + 1) / 2; moving >= narrowest; moving /= 2 {
+// border returns the slot at which to split. That is the middle slot, unless the nodes lack the memory to copy half
+// of the data. In that case it splits off the largest power of two of slots that fits, so that repeated splits
+// produce equal partitions.
+func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitObstacle) {
+	half := (width + 1) / 2
+	if width%narrowest == 0 && !onlyForSize {
+		half = floorPowerOfTwo(half) // halving the remainder of such a split would produce odd sizes
+	}
+	for moving := half; moving >= narrowest; moving = floorPowerOfTwo(moving - 1) {
 		at := last + 1 - uint16(moving)
 		bytes := u.Bytes * int64(moving) / int64(width)
-		if len(u.Slots) > 0 { // hash tags can put more keys there
-			bytes = max(bytes, u.Bytes*u.keysFrom(at)/int64(len(u.Slots)))
+		if samples := int64(len(u.Slots)); samples > 0 {
+			bytes = u.Bytes * min(u.samplesFrom(at)+1, samples) / samples // rounded up
 		}
-		if bytes+bytes/4 <= u.FreeBytes { // the size is an estimate
+		switch {
+		case bytes+bytes/4 > u.FreeBytes: // the size is an estimate
+		case onlyForSize && moving < half && bytes < u.FreeBytes/4:
+			return 0, NoMemory // only the small keys would move, which does not help
+		default:
 			return at, NoObstacle
 		}
 	}
 	return 0, NoMemory
 }
 
-// keysFrom counts the sampled keys from a slot on.
-func (u *Usage) keysFrom(at uint16) (count int64) {
+func floorPowerOfTwo(n int) int { return 1 << (bits.Len(uint(n)) - 1) }
+
+// samplesFrom counts the elements of Slots from a slot on.
+func (u *Usage) samplesFrom(at uint16) (count int64) {
 	for _, slot := range u.Slots {
 		if slot >= at {
 			count++

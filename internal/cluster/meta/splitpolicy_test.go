@@ -2,6 +2,7 @@ package meta
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -17,11 +18,13 @@ func spread(width int) (slots []uint16) {
 }
 
 func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
-	const all, half = ring.Slots, ring.Slots / 2
+	const all, half, eighth = ring.Slots, ring.Slots / 2, ring.Slots / 8
 	rules := SplitRules{Auto: true, Bytes: 1000, PerSecond: 100}
 	busy := Requests{All: 6000, PerSecond: 100, Upper: 3000}
 	load := func(r Requests) func(*Usage) { return func(u *Usage) { u.Recent, u.Minute = r, r } }
 	crossPartition := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
+	large := func(u *Usage) { u.Bytes = 1000 }
+	largeIn := func(slots ...uint16) func(*Usage) { return func(u *Usage) { u.Bytes, u.Slots = 1000, slots } }
 	for _, tc := range []struct {
 		name         string
 		nodes, width int
@@ -40,22 +43,31 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"never used", 5, all, 0, func(u *Usage) { *u = Usage{} }, SplitVerdict{ForBalance, NoObstacle, half}},
 		{"room for a quarter", 5, all, 0, func(u *Usage) { u.FreeBytes = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
 		{"no room", 5, all, 0, func(u *Usage) { u.FreeBytes = -1 }, SplitVerdict{ForBalance, NoMemory, 0}},
-		{"large", 3, all, 0, func(u *Usage) { u.Bytes = 1000 }, SplitVerdict{ForSize, NoObstacle, half}},
-		{"large, and requests cross", 3, all, 0, func(u *Usage) { crossPartition(100)(u); u.Bytes = 1000 },
+		{"the remainder of such a split", 5, all * 3 / 4, 0, nil, SplitVerdict{ForBalance, NoObstacle, half}},
+		{"large, on every node", 3, all, 0, large, SplitVerdict{}},
+		{"near its capacity", 3, all, 0, func(u *Usage) { u.Capacity = 2400 }, SplitVerdict{ForSize, NoObstacle, half}},
+		{"large", 5, eighth, 0, large, SplitVerdict{ForSize, NoObstacle, eighth / 2}},
+		{"large, not measured yet", 5, eighth, 0, largeIn(), SplitVerdict{ForSize, Unobserved, 0}},
+		{"large, and requests cross", 5, all, 0, func(u *Usage) { crossPartition(100)(u); large(u) },
 			SplitVerdict{ForSize, NoObstacle, half}},
-		{"large, one hash tag", 3, all, 0, func(u *Usage) { u.Bytes, u.Slots = 1000, spread(1) }, SplitVerdict{}},
-		{"large, few slots", 3, 16, 0, func(u *Usage) { u.Bytes = 1000 }, SplitVerdict{}},
-		{"hot", 3, all, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, half}},
-		{"hot for seconds", 3, all, 0, func(u *Usage) { u.Recent = busy }, SplitVerdict{}},
-		{"hot key", 3, all, 0, load(Requests{All: 6000, PerSecond: 100, Upper: 5900}), SplitVerdict{}},
-		{"all nodes are as hot", 3, all / 4, 200, load(busy), SplitVerdict{}},
-		{"hot, and requests cross", 3, all, 0, load(Requests{6000, 100, 1500, 3000}),
+		{"large, one huge key", 5, eighth, 0, largeIn(7, 7, 7, 7, 7, 2000), SplitVerdict{}},
+		{"large, no memory for a huge key", 5, eighth, 0, func(u *Usage) { largeIn(7, 7, 7, 7, 7, 7, 1030, 1030, 1030, 1030, 1030, 1030)(u); u.FreeBytes = 400 },
+			SplitVerdict{ForSize, NoMemory, 0}},
+		{"large, few slots", 5, 16, 0, large, SplitVerdict{}},
+		{"hot, on every node", 3, all, 0, load(busy), SplitVerdict{}},
+		{"hot, leaders spread", 3, all, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, half}},
+		{"hot", 5, eighth, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, eighth / 2}},
+		{"hot for seconds", 5, eighth, 0, func(u *Usage) { u.Recent = busy }, SplitVerdict{}},
+		{"hot key", 5, eighth, 0, load(Requests{All: 6000, PerSecond: 100, Upper: 5900}), SplitVerdict{}},
+		{"all nodes are as hot", 5, eighth, 400, load(busy), SplitVerdict{}},
+		{"hot, and requests cross", 5, eighth, 0, load(Requests{6000, 100, 1500, 3000}),
 			SplitVerdict{ForLoad, RequestsCross, 0}},
 	} {
 		u := Usage{Bytes: 600, Slots: spread(tc.width), FreeBytes: math.MaxInt64, Observed: true}
 		if tc.change != nil {
 			tc.change(&u)
 		}
+		rules.SpreadLeaders = strings.HasSuffix(tc.name, "leaders spread")
 		policy := splitPolicy{rules, tc.nodes, 3, all / tc.width, u.Minute.PerSecond + tc.others, tc.width}
 		if got := policy.judge(0, uint16(tc.width-1), &u, false); got != tc.want {
 			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
@@ -102,6 +114,28 @@ func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T)
 			share := float64(replicas*nodes) / float64(3*partitions)
 			if len(holds) != nodes || share < 0.75 || share > 1.25 || (leads[id] == 0 && nodes > 3) {
 				t.Errorf("%d nodes: one of %d has %.2f of the mean, and leads %d", nodes, len(holds), share, leads[id])
+			}
+		}
+	}
+}
+
+func TestSplitPolicy_NearlyFullNodesSpreadTheirDataEvenly(t *testing.T) {
+	for _, freeSlots := range []int{ring.Slots / 3, ring.Slots / 6, ring.Slots / 11, ring.Slots / 20} {
+		s := growInOneZone(t, 3, 1, 3)
+		s.rules.Auto = true
+		s.freeSlots = freeSlots
+		s.grow(5)
+		held := map[ring.NodeID]int{}
+		for i, pl := range s.Placements {
+			first, last := s.Slots().Range(i)
+			for _, r := range pl.Target {
+				held[r.Node] += int(last-first) + 1
+			}
+		}
+		for _, slots := range held {
+			if share := float64(5*slots) / (3 * ring.Slots); len(held) != 5 || share < 0.8 || share > 1.25 {
+				t.Errorf("with memory for %d slots, one of %d nodes has %.2f of the mean in %d partitions, want 0.8 to 1.25",
+					freeSlots, len(held), share, len(s.Placements))
 			}
 		}
 	}

@@ -51,10 +51,9 @@ type Limiter struct {
 	// OnChange is called when Flags may have changed, so that the node broadcasts them immediately. It may be nil.
 	OnChange func()
 
-	// TableFull is set by the sweeper while a table has used up its addresses: see store.Table.Full. Eviction
-	// does not help then.
-	TableFull atomic.Bool
-	Refused   atomic.Uint64 // counts the writes that were refused at the memory limit
+	// TableOccupancy is the highest store.Table.Occupancy on this node. The sweeper updates it.
+	TableOccupancy atomic.Int64
+	Refused        atomic.Uint64 // counts the writes that were refused at the memory limit
 
 	tables   Partitions
 	room     wantedRoom // see EvictsFor
@@ -85,7 +84,17 @@ func New(usage *store.Memory, parts Partitions, others *peers.States, view func(
 }
 
 // over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
-func (l *Limiter) over() bool { return l.Usage.Over() || l.TableFull.Load() || l.belowMinimum() }
+func (l *Limiter) over() bool { return l.Usage.Over() || l.tableFull() || l.belowMinimum() }
+
+// tableFull reports whether a table has reached its capacity. Eviction does not help then.
+func (l *Limiter) tableFull() bool { return l.TableOccupancy.Load() >= store.FullOccupancy }
+
+// freeAddresses estimates how many bytes a single write may add to the fullest table. It includes a margin
+// beyond store.FullOccupancy, so that a script that has started to write can finish.
+func (l *Limiter) freeAddresses() int64 {
+	const marginPercent = 2
+	return (store.FullOccupancy + marginPercent - l.TableOccupancy.Load()) * (store.Capacity / 100)
+}
 
 // belowMinimum reports whether the limit is below MinLimit. Such a limit refuses all growth,
 // whatever the size of the data.
@@ -103,7 +112,7 @@ func (l *Limiter) Full() bool {
 	if !l.over() {
 		return false
 	}
-	freeing := !l.TableFull.Load() && (l.Evictor.freesMemory() || l.Expiry.due())
+	freeing := !l.tableFull() && (l.Evictor.freesMemory() || l.Expiry.due())
 	return !freeing && l.over() // the sweeper may just have freed memory
 }
 
@@ -129,7 +138,7 @@ func (l *Limiter) Refuses() bool {
 // RefusesReplay is Refuses for the writes that a standby gets from its source. They may lead up to the
 // ceiling, because the source may be at the same limit, and its next write may be the eviction.
 func (l *Limiter) RefusesReplay() bool {
-	atHardLimit := l.TableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
+	atHardLimit := l.tableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
 	return atHardLimit && l.Refuses()
 }
 
@@ -173,6 +182,7 @@ func (l *Limiter) Admit(growth command.Growth) error {
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
 	switch {
+	case bytes >= l.freeAddresses():
 	case bytes <= Slack(limit):
 		return true
 	case bytes > l.Usage.Budget().Room(): // eviction would come too late
@@ -216,6 +226,7 @@ func (l *Limiter) MaxGrowth() int64 {
 		minGrowth = limit / 4 * 3
 	}
 	affordable := max(l.Usage.Budget().Room()/2, Slack(limit)) // a result is computed first, and then stored
+	affordable = min(affordable, max(l.freeAddresses()/2, MinLimit))
 	return min(max(Ceiling(l.Usage)-used, minGrowth), affordable)
 }
 

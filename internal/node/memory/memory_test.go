@@ -328,3 +328,25 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 		}
 	})
 }
+
+func TestLimiter_RejectsEveryKindOfGrowthBeforeATableRunsOutOfAddresses(t *testing.T) {
+	n := newFakeNode(t, 1<<40)
+	growths := []command.Growth{
+		{Adds: true, Least: store.Capacity / 2}, // one huge write
+		{Adds: true},                            // a script that may exceed the memory limit
+		{Overdraft: command.OrdinaryOverdraft},
+		{Overdraft: command.RecoveryOverdraft},
+		{}, // a deletion
+	}
+	for rejected, occupancy := range []int64{0, 90, 92, 93, 96} {
+		n.TableOccupancy.Store(occupancy)
+		if got, want := n.Full(), occupancy >= 90; got != want {
+			t.Errorf("Full() = %t at %d%%, want %t", got, occupancy, want)
+		}
+		for i, growth := range growths {
+			if err := n.Admit(growth); (err != nil) != (i < rejected) {
+				t.Errorf("Admit(%+v) = %v at %d%%, want an error: %t", growth, err, occupancy, i < rejected)
+			}
+		}
+	}
+}

@@ -3,6 +3,7 @@ package memory
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -39,6 +40,8 @@ func (l *Limiter) overdrawn(group Group) (thresholds int) {
 	case room < -budget.Headroom()/8:
 		thresholds = 1
 	}
+	// A full table stops the same writes, at 93 and 96 percent of its addresses.
+	thresholds = max(thresholds, min(int(l.TableOccupancy.Load()-store.FullOccupancy)/3, 2))
 	if group == nil || !l.peers.AnyHasFlag(peers.OverMemory) {
 		return thresholds
 	}

@@ -44,17 +44,30 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	}
 }
 
-func TestSampleKeys_LeavesOutTheKeysThatHaveMoved(t *testing.T) {
+func TestSlotSizes_FindOneHugeKeyAndLeaveOutMovedKeys(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
-	for i := range 2000 {
-		if err := table.Load(&store.Entry{Key: fmt.Append(nil, "key", i), Version: 1}); err != nil {
+	put := func(key string, bytes int) {
+		if err := table.Load(&store.Entry{Key: []byte(key), Value: make([]byte, bytes), Version: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	bytes, slots := sampleKeys(table, 0, ring.Slots/2-1)
-	if bytes <= 0 || bytes >= table.Bytes() || slices.Max(slots) >= ring.Slots/2 {
-		t.Errorf("%d of %d bytes, slots %v", bytes, table.Bytes(), slots)
+	sizes := slotSizes{requests: make(chan *measurement)}
+	go sizes.run(t.Context())
+	lowerHalf := func() meta.Usage {
+		u := meta.Usage{Bytes: table.Stats().Data}
+		sizes.fill(t.Context(), &u, table, 0, ring.Slots/2-1)
+		return u
+	}
+	for i := range 2000 {
+		put(fmt.Sprint("key", i), 10)
+	}
+	if u := lowerHalf(); u.Bytes <= 0 || u.Bytes > table.Bytes()*2/3 || slices.Max(u.Slots) >= ring.Slots/2 {
+		t.Errorf("measured %d of %d bytes in slots %v, want the lower half", u.Bytes, table.Bytes(), u.Slots)
+	}
+	put("b", 1<<20)
+	if u, want := lowerHalf(), ring.Slot([]byte("b")); u.Slots[quantiles/8] != want || u.Slots[quantiles/8*7] != want {
+		t.Errorf("the slots are %v, want nearly all of them to be %d", u.Slots, want)
 	}
 }
 

@@ -140,11 +140,11 @@ func (h *nodeHeap) sweep(budget int) bool {
 	return true
 }
 
-// full reports whether 31/32 of the addresses are used.
-func (h *nodeHeap) full() bool {
+// occupancy returns the percentage of the heap's addresses that are in use.
+func (h *nodeHeap) occupancy() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.heap.full()
+	return h.heap.occupancy()
 }
 
 func (h *nodeHeap) addStats(r *Stats) {

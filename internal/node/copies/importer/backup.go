@@ -65,5 +65,12 @@ func (i *job) checkMemory() error {
 	if i.Memory.Over() {
 		return fmt.Errorf("the data needs more than memory-limit (%d bytes)", i.Memory.Limit())
 	}
+	for p, t := range i.tables {
+		// Occupancy locks every stripe, so only ask when the table could be nearly full.
+		if i.Memory.Used() > t.Capacity()/4 && t.Occupancy() >= store.FullOccupancy {
+			return fmt.Errorf("the data exceeds the capacity of partition %d (%d GiB); import it with more --partitions",
+				p, t.Capacity()>>30)
+		}
+	}
 	return nil
 }

@@ -1,0 +1,119 @@
+package traffic
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+const (
+	// quantiles is the length of meta.Usage.Slots.
+	quantiles = 256
+	// maxMeasurementAge is how long a measurement stays valid while the size of its table hardly changes.
+	maxMeasurementAge = 10 * time.Minute
+)
+
+// slotSizes measures how the bytes of a partition are distributed over its slots. It visits every key, because a
+// sample would miss the one huge key that makes a split useless. Only one table is scanned at a time.
+type slotSizes struct {
+	requests chan *measurement // to run
+	newest   sync.Map          // *measurement by the first slot of its partition
+}
+
+// measurement is one scan of a partition's table.
+type measurement struct {
+	table       *store.Table
+	first, last uint16
+	done        chan struct{} // closed once the fields below are set
+
+	bytes     int64 // of the keys from slot first to last
+	slots     []uint16
+	tableSize int64 // Stats.Data at the end of the scan
+	at        time.Time
+}
+
+// run executes the requested measurements until ctx ends.
+func (s *slotSizes) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case m := <-s.requests:
+			m.scan(ctx)
+		}
+	}
+}
+
+// fill sets u.Slots, and corrects u.Bytes for keys that a split has moved away. It starts a new measurement if the
+// previous one is outdated. If ctx ends before the result is ready, it leaves u unchanged.
+func (s *slotSizes) fill(ctx context.Context, u *meta.Usage, table *store.Table, first, last uint16) {
+	stored, _ := s.newest.Load(first)
+	m, _ := stored.(*measurement)
+	if m == nil || m.last != last || m.outdated(u.Bytes) {
+		m = &measurement{table: table, first: first, last: last, done: make(chan struct{})}
+		select {
+		case s.requests <- m:
+			s.newest.Store(first, m)
+		case <-ctx.Done():
+			return
+		}
+	}
+	if !m.finished() {
+		select {
+		case <-m.done:
+		case <-ctx.Done():
+			return
+		}
+	}
+	u.Bytes = m.bytes
+	u.Slots = m.slots
+}
+
+func (m *measurement) finished() bool {
+	select {
+	case <-m.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// outdated reports whether a finished measurement is old, or whether the table's size has changed substantially.
+func (m *measurement) outdated(tableSize int64) bool {
+	if !m.finished() {
+		return false
+	}
+	change := max(tableSize-m.tableSize, m.tableSize-tableSize)
+	return change > m.tableSize/8 || time.Since(m.at) > maxMeasurementAge
+}
+
+func (m *measurement) scan(ctx context.Context) {
+	defer close(m.done)
+	sizes := make([]int64, ring.Slots)
+	add := func(e *store.Entry) {
+		if slot := ring.Slot(e.Key); slot >= m.first && slot <= m.last {
+			bytes := e.Memory()
+			sizes[slot] += bytes
+			m.bytes += bytes
+		}
+	}
+	duty := snapshot.NewDutyCycle(time.Now)
+	for cursor := m.table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
+		cursor = m.table.Scan(cursor, fork.ScanBatch, add)
+	}
+	var sum int64
+	for slot, bytes := range sizes {
+		sum += bytes
+		for int64(len(m.slots))*m.bytes < sum*quantiles {
+			m.slots = append(m.slots, uint16(slot))
+		}
+	}
+	m.tableSize = m.table.Stats().Data
+	m.at = time.Now()
+}

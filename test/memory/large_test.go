@@ -1,0 +1,190 @@
+//go:build linux && memory
+
+package memory
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+var (
+	largeSize = flag.Int("container", 4608, "`MiB` of each cgroup in the large test")
+	largeFill = flag.Int("fill", 95, "`percentage` of the memory limit that the large test fills")
+	largeRate = flag.Int("rate", 2, "`MiB` per second that the large test writes during its steps")
+)
+
+// largeRun is a nearly full cluster under a steady write load. All clients use a router, so that they outlive
+// every node.
+type largeRun struct {
+	*row
+	data     int // bytes on each of the first three nodes
+	mu       sync.Mutex
+	counters map[string]float64 // the last value of each counter; guarded by mu
+	step     stepReport         // guarded by mu
+}
+
+// stepReport is what one step has cost.
+type stepReport struct {
+	bytes        map[string]float64 // received by all nodes, as "peer" frames and as "raft_snapshot"
+	longestStall time.Duration
+	failedWrites int
+}
+
+func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
+	r := &largeRun{
+		row:      startRow(t, *largeSize*mib, 3, dataType{}),
+		counters: map[string]float64{},
+		step:     stepReport{bytes: map[string]float64{}},
+	}
+	r.startRouter(t)
+	r.writers = nil
+	for i, d := range dataTypes[:len(dataTypes)-1] { // without the cache
+		r.writers = append(r.writers, &writer{dataType: d, next: i << 32})
+	}
+	c := resptest.Dial(t, r.Node(1).Addr)
+	r.data = memoryInfo(c)["maxmemory"] / 100 * *largeFill
+	for memoryInfo(c)["used_memory"] < r.data {
+		must(t, r.startWriters(within(t), t, r.data/64, false)())
+	}
+	c.Close()
+	t.Logf("each node holds %d MiB", r.data/mib)
+	r.settle(t)
+
+	stop := r.writeSteadily(t)
+	r.measure(t, "rolling-restart", 0, func(t *testing.T) {
+		for _, n := range r.Nodes() {
+			must(t, n.Terminate(within(t)))
+			timeutil.Sleep(t.Context(), 10*time.Second)
+			must(t, n.Start(within(t)))
+			r.settle(t)
+		}
+	})
+	r.measure(t, "paused-leader", 0, func(t *testing.T) {
+		leader, err := r.Leader(within(t), 0)
+		must(t, err)
+		must(t, leader.Pause())
+		timeutil.Sleep(t.Context(), 15*time.Second)
+		must(t, leader.Resume())
+	})
+	r.measure(t, "replacement", 1.1, func(t *testing.T) {
+		n := r.follower(t)
+		n.Kill()
+		must(t, n.Wipe())
+		must(t, n.Start(within(t)))
+	})
+	r.measure(t, "growth", 2, func(t *testing.T) {
+		must(t, r.Grow(within(t), 5))
+		r.client(t, "cluster", "status", "--wait", "--within", stepTimeout.String())
+		for _, n := range r.Nodes() {
+			share := float64(memoryInfo(resptest.Dial(t, n.Addr))["used_memory"]) / float64(r.data)
+			if share < 0.45 || share > 0.8 {
+				t.Errorf("%v holds %.2f of the data, want about 3/5", n, share)
+			}
+			t.Logf("%v holds %.2f of the data", n, share)
+		}
+	})
+	r.measure(t, "backup", 0, func(t *testing.T) { r.client(t, "backup", filepath.Join(t.TempDir(), "backup")) })
+	stop()
+
+	r.client(t, "cluster", "verify")
+	for _, w := range r.writers {
+		w.verify(t, r.dial(t))
+	}
+}
+
+// client runs vega-client, and fails the test unless it succeeds.
+func (r *row) client(t *testing.T, args ...string) {
+	args = append([]string{"--addr", r.Node(1).Addr}, args...)
+	if output, err := exec.CommandContext(within(t), clustertest.Client(t), args...).CombinedOutput(); err != nil {
+		t.Fatalf("vega-client %v failed: %v: %s", args, err, output)
+	}
+}
+
+// writeSteadily replaces keys of all types at a fixed rate, and times small writes, until stop is called.
+func (r *largeRun) writeSteadily(t *testing.T) (stop func()) {
+	load := r.dial(t)
+	probe := r.dial(t)
+	load.Timeout = *stepTimeout
+	probe.Timeout = *stepTimeout
+	batches := 0
+	stopLoad := timeutil.Every(time.Second/time.Duration(2**largeRate), func() {
+		batches++
+		w := r.writers[batches%len(r.writers)]
+		if _, err := w.add(load); err != nil {
+			t.Error(err)
+		}
+		w.remove(load)
+	})
+	lastSuccess := time.Now()
+	stopProbe := timeutil.Every(10*time.Millisecond, func() {
+		reply := probe.Do(fmt.Sprint("SET probe:", lastSuccess.Nanosecond()%100, " v"))
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.step.longestStall = max(r.step.longestStall, time.Since(lastSuccess))
+		if resptest.Match(reply, "+OK") {
+			lastSuccess = time.Now()
+		} else {
+			r.step.failedWrites++
+		}
+	})
+	return func() {
+		stopLoad()
+		stopProbe()
+	}
+}
+
+// measure runs a step, waits until the cluster has settled, and logs what the step has cost. maxCopies limits the
+// snapshots that the step may transfer, as a multiple of the data.
+func (r *largeRun) measure(t *testing.T, name string, maxCopies float64, step func(*testing.T)) {
+	r.sampleCounters(t.Context())
+	r.mu.Lock()
+	r.step = stepReport{bytes: map[string]float64{}}
+	r.mu.Unlock()
+	t.Run(name, func(t *testing.T) {
+		defer r.logPeak(t)()
+		stop := timeutil.Every(500*time.Millisecond, func() { r.sampleCounters(t.Context()) })
+		defer stop()
+		step(t)
+		r.settle(t)
+		r.sampleCounters(t.Context())
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		t.Logf("copied: %.0f MiB of snapshots and %.0f MiB of messages; longest write stall: %v; failed writes: %d",
+			r.step.bytes["raft_snapshot"]/mib, r.step.bytes["peer"]/mib,
+			r.step.longestStall.Round(10*time.Millisecond), r.step.failedWrites)
+		if copies := r.step.bytes["raft_snapshot"] / float64(r.data); copies > maxCopies {
+			t.Errorf("the step copied the data %.2f times, want at most %.2f", copies, maxCopies)
+		}
+	})
+}
+
+var receivedBytes = regexp.MustCompile(`(?m)^(vegadb_(peer|raft_snapshot)_received_bytes_total\S*) (\S+)$`)
+
+// sampleCounters adds the bytes that the nodes have received since the last call to the current step.
+func (r *largeRun) sampleCounters(ctx context.Context) {
+	for _, n := range r.Nodes() {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		page, _ := clustertest.Fetch(ctx, n.Admin+"/metrics") // the node may be down
+		cancel()
+		r.mu.Lock()
+		for _, match := range receivedBytes.FindAllStringSubmatch(string(page), -1) {
+			counter := fmt.Sprint(n.Pid(), match[1]) // a restart resets it
+			value, _ := strconv.ParseFloat(match[3], 64)
+			r.step.bytes[match[2]] += max(value-r.counters[counter], 0)
+			r.counters[counter] = max(value, r.counters[counter])
+		}
+		r.mu.Unlock()
+	}
+}
