@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -39,7 +40,7 @@ type largeRun struct {
 type stepReport struct {
 	bytes        map[string]float64 // received by all nodes, as "peer" frames and as "raft_snapshot"
 	longestStall time.Duration
-	failedWrites int
+	errors       []string // of the small writes
 }
 
 func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
@@ -136,7 +137,7 @@ func (r *largeRun) writeSteadily(t *testing.T) (stop func()) {
 		if resptest.Match(reply, "+OK") {
 			lastSuccess = time.Now()
 		} else {
-			r.step.failedWrites++
+			r.step.errors = append(r.step.errors, reply)
 		}
 	})
 	return func() {
@@ -161,9 +162,9 @@ func (r *largeRun) measure(t *testing.T, name string, maxCopies float64, step fu
 		r.sampleCounters(t.Context())
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		t.Logf("copied: %.0f MiB of snapshots and %.0f MiB of messages; longest write stall: %v; failed writes: %d",
+		t.Logf("copied: %.0f MiB of snapshots and %.0f MiB of messages; longest write stall: %v; failed writes: %d %.80q",
 			r.step.bytes["raft_snapshot"]/mib, r.step.bytes["peer"]/mib,
-			r.step.longestStall.Round(10*time.Millisecond), r.step.failedWrites)
+			r.step.longestStall.Round(10*time.Millisecond), len(r.step.errors), slices.Compact(r.step.errors))
 		if copies := r.step.bytes["raft_snapshot"] / float64(r.data); copies > maxCopies {
 			t.Errorf("the step copied the data %.2f times, want at most %.2f", copies, maxCopies)
 		}
