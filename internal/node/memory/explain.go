@@ -8,12 +8,12 @@ import (
 
 // Exhausted reports whether this node is at its limit, and eviction cannot help. Unlike Full, it evicts nothing.
 func (l *Limiter) Exhausted() bool {
-	return l.tableFull() || (l.over() && !l.Evictor.CanEvict() && !l.Expiry.due())
+	return l.TableFull() || (l.over() && !l.Evictor.CanEvict() && !l.Expiry.due())
 }
 
 // Explain says why this node's memory refuses writes, and what an operator can do.
 func (l *Limiter) Explain() string {
-	if l.tableFull() {
+	if l.TableFull() {
 		return "the memory is full in one partition, whose table is at its capacity: delete keys, or split the partition"
 	}
 	const mib = 1 << 20

@@ -17,8 +17,8 @@ import (
 
 // ErrLimit refuses a write that would add data to a node at its memory limit. Nothing was executed.
 var ErrLimit = errors.New(
-	"a node with a copy of this partition has reached its memory limit; delete something, " +
-		"or raise memory-limit or the limit of the container there")
+	"a node with a copy of this partition has reached its memory limit, or the partition its capacity; " +
+		"delete something, or raise memory-limit or the limit of the container there")
 
 // MinLimit is the smallest memory limit that allows any data, in bytes. Programs set less, such as
 // maxmemory 1, to refuse all writes.
@@ -84,10 +84,10 @@ func New(usage *store.Memory, parts Partitions, others *peers.States, view func(
 }
 
 // over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
-func (l *Limiter) over() bool { return l.Usage.Over() || l.tableFull() || l.belowMinimum() }
+func (l *Limiter) over() bool { return l.Usage.Over() || l.TableFull() || l.belowMinimum() }
 
-// tableFull reports whether a table has reached its capacity. Eviction does not help then.
-func (l *Limiter) tableFull() bool { return l.TableOccupancy.Load() >= store.FullOccupancy }
+// TableFull reports whether a table has reached its capacity. Eviction does not help then.
+func (l *Limiter) TableFull() bool { return l.TableOccupancy.Load() >= store.FullOccupancy }
 
 // freeAddresses estimates how many bytes a single write may add to the fullest table. It includes a margin
 // beyond store.FullOccupancy, so that a script that has started to write can finish.
@@ -112,7 +112,7 @@ func (l *Limiter) Full() bool {
 	if !l.over() {
 		return false
 	}
-	freeing := !l.tableFull() && (l.Evictor.freesMemory() || l.Expiry.due())
+	freeing := !l.TableFull() && (l.Evictor.freesMemory() || l.Expiry.due())
 	return !freeing && l.over() // the sweeper may just have freed memory
 }
 
@@ -138,7 +138,7 @@ func (l *Limiter) Refuses() bool {
 // RefusesReplay is Refuses for the writes that a standby gets from its source. They may lead up to the
 // ceiling, because the source may be at the same limit, and its next write may be the eviction.
 func (l *Limiter) RefusesReplay() bool {
-	atHardLimit := l.tableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
+	atHardLimit := l.TableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
 	return atHardLimit && l.Refuses()
 }
 
