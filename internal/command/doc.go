@@ -93,6 +93,7 @@
 //	9 clock         no key; carries the entry's timestamp and changes nothing
 //	10 check        if version u64: flag 4
 //	11 call         no key of its own; number of arguments uvarint, each after its length: a command of Spec.Do
+//	                Flag 1: a u64 follows, the seed of its random choices
 //	12 time         no key; unix ms i64: the time for the ops after it
 //	13 store        [expire at i64: flag 32] kind u8 | length uvarint, value
 //	14 once         no key; session id, sequence, acked as in the header; length uvarint, reply

@@ -26,6 +26,14 @@ const (
 	// FixBitOffsets reports a bit offset that is valid in Redis, but beyond max-value-bytes, as that
 	// limit, so that it aborts a transaction. GETBIT returns 0 there. Before, the offset was invalid.
 	FixBitOffsets = Fix(clusterversion.V4)
+	// FixScanPages lets HSCAN, SSCAN and ZSCAN honor any COUNT, end a page at a limit, and return cursors
+	// of 31 bits. Before, a page had at most 10,000 elements, and a cursor had 48 bits.
+	FixScanPages = Fix(clusterversion.V4)
+	// FixIntegerOrder returns up to 512 members of a set in ascending order if all are integers.
+	FixIntegerOrder = Fix(clusterversion.V4)
+	// FixStreamNodes lets MAXLEN ~ and MINID ~ also remove blocks of 4 KiB. Before, they removed only
+	// blocks of 100 entries.
+	FixStreamNodes = Fix(clusterversion.V4)
 )
 
 // Enforces is Fixed for a fix that only adds a limit. A command that passes the limit has the same effect in all

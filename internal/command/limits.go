@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -118,6 +119,13 @@ func (c *Call) spareGrowth() int64 { return max(c.Limits.Growth-c.used.Growth, 0
 func (c *Call) MayReply(bytes int) bool {
 	c.used.Reply += int64(bytes)
 	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(StepsOf(bytes))
+}
+
+// Page returns the bytes of reply and the steps of work at which a scan ends its page. They are half of
+// what is left, so that the other commands of a transaction or script can still run.
+func (c *Call) Page() (bytes, steps int64) {
+	l := cmp.Or(c.PageLimits, c.Limits)
+	return (orUnlimited(l.Reply) - c.used.Reply) / 2, (orUnlimited(l.Work) - c.used.Work) / 2
 }
 
 // MayCopy is MayGrow for a copy of an entry.

@@ -48,6 +48,7 @@ const (
 	JSONReply                          // the strings in its reply are JSON
 	NoTouch                            // it does not reset the idle times of its keys
 	Superlinear                        // its work or its reply can exceed any fixed multiple of the size of its values
+	ReturnsPages                       // it ends its reply at Call.Page
 )
 
 // Has reports whether a command has any of the traits.

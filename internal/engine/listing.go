@@ -10,8 +10,12 @@ import (
 // executeListing executes the commands that list or count keys.
 func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, error) {
 	switch r.Commands[0].Spec.Tag {
-	case command.TagDBSize, command.TagRandomKey, command.TagScan, command.TagClusterScan:
+	case command.TagDBSize, command.TagRandomKey:
 		return c.afterBatches(r, out, c.list)
+	case command.TagScan, command.TagClusterScan:
+		if !request.IsLongScan(r.Commands[0].Args) {
+			return c.afterBatches(r, out, c.list)
+		}
 	}
 	// The other commands, such as KEYS, look through whole partitions. That must not block other connections.
 	return c.engine.listLater(r, c.engine.batchesToList(r), c.list), nil
@@ -39,6 +43,7 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 		listing = e.NewListing(true, false)
 	}
 	lister := e.NewLister(listing, r.Caller, c.client)
+	lister.PageMayGrow = func(bytes int) bool { return request.ListingFits(c.client, bytes) }
 	err := lister.Execute(out.W, *cmd)
 	return dataset.ClientError(err, lister.Args.Slot)
 }

@@ -21,7 +21,7 @@ func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 	c.Want([]any{"0", []any{}}, "SCAN 0 MATCH", "")
 }
 
-// A page of SCAN compares a bounded number of bytes, whatever COUNT says. With many partitions, none of
+// A SCAN that runs on the event loop compares a bounded number of bytes. With many partitions, none of
 // them has enough keys to end a page.
 func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 	const keys, length = 300, 50 << 10
@@ -34,7 +34,7 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 		cursor := "0"
 		pages := 0
 		for ; pages == 0 || cursor != "0"; pages++ {
-			reply := c.Do("SCAN " + cursor + " MATCH a*a COUNT 10000")
+			reply := c.Do("SCAN " + cursor + " MATCH a*a COUNT 1000")
 			if strings.Contains(reply, "aaa") {
 				t.Fatal("a key matches that ends with a digit")
 			}
@@ -102,8 +102,8 @@ func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
 			if cursor, _ = strconv.ParseFloat(next, 64); cursor == 0 {
 				break
 			}
-			if exact, _ := strconv.ParseUint(next, 10, 64); exact >= 1<<53 {
-				t.Fatalf("%d partitions: cursor %d is above 2^53-1", partitions, exact)
+			if exact, _ := strconv.ParseUint(next, 10, 64); exact >= 1e14 {
+				t.Fatalf("%d partitions: cursor %d has more digits than Lua keeps", partitions, exact)
 			}
 			h.Preload(fmt.Sprintf("more-%d-%d", partitions, pages), 1)
 		}

@@ -34,6 +34,7 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	}
 	later := c.client.Defer()
 	slot := c.plan.Slot
+	isScan := r.IsScan()
 	later.Step = taskStep{c}
 	c.engine.Background.Go(func() {
 		began := time.Now()
@@ -42,7 +43,7 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 			later.Err = dataset.ClientError(err, slot)
 		}
 		later.Runs = request.Runs{Count: 1, Time: time.Since(began)}
-		later.ChargeListing(c.client)
+		later.ChargeListing(c.client, isScan)
 		later.Done()
 	})
 	return true

@@ -1,13 +1,15 @@
 package request
 
 import (
-	"bytes"
 	"cmp"
 	"math"
 	"math/rand/v2"
 	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -21,11 +23,13 @@ const (
 	// MaxSkippedInPage limits the work that one SCAN spends on other databases.
 	MaxSkippedInPage = 4 * store.MaxSkipped
 
-	// remoteStep replaces KeyStep if each step is a request to another node. One SCAN then takes up to
-	// remoteScanSteps steps until it has found COUNT keys, because partitions may be empty and matches may be
-	// rare.
-	remoteStep      = 1000
+	// LongStep replaces KeyStep in a long scan, and if each step is a request to another node.
+	LongStep = 1000
+	// remoteScanSteps is how many more such requests a SCAN may send until it has found COUNT keys, because
+	// matches may be rare.
 	remoteScanSteps = 16
+	// freePartitions is how many partitions a SCAN with a smaller COUNT may finish without using up its steps.
+	freePartitions = 64
 )
 
 // KeySource has the keys of a Lister: a node's tables, the workspace of a script, or a whole cluster.
@@ -34,19 +38,23 @@ type KeySource interface {
 	Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64)
 	// Failure returns an error if the listing must end, or would be wrong.
 	Failure() error
-	// RandomCursor returns the cursor at which RANDOMKEY begins.
-	RandomCursor(db int) uint64
+	// KeyCounts returns the number of keys that each partition has in a database. It only weights the choice
+	// of RANDOMKEY, so a number may be 0 if it is unknown.
+	KeyCounts(db int) []int64
 }
 
 // Lister executes one KEYS, SCAN or related command. It copies keys while their stripe is locked, and
 // compares them with the pattern afterwards. So a slow comparison does not block other clients.
 type Lister struct {
-	Source      KeySource
-	Remote      bool // each Walk is a request to another node
-	Slots       func() *ring.Table
-	Commands    *command.Table
-	Account     resp.Account
-	OutputLimit int64
+	Source         KeySource
+	Remote         bool // each Walk is a request to another node
+	Slots          func() *ring.Table
+	Commands       *command.Table
+	Account        resp.Account
+	OutputLimit    int64
+	ClusterVersion clusterversion.Version
+	// PageMayGrow reports whether the memory and the time allow a page of a scan to reach this many bytes.
+	PageMayGrow func(bytes int) bool
 	// Caller has the user, the database and the time.
 	Caller
 	// Args are the parsed arguments. The Source may use them to visit fewer entries.
@@ -54,6 +62,7 @@ type Lister struct {
 
 	only     store.Filter
 	list     KeyList
+	visited  int    // the entries that the Source has shown
 	compared int    // the bytes of keys that were compared with the pattern
 	buf      []byte // keys that were not compared yet
 	ends     []int  // end of each key in buf
@@ -84,6 +93,7 @@ func (c *Caller) Sees(e *store.Entry) bool {
 
 // visit copies the key of an entry that may match.
 func (l *Lister) visit(e *store.Entry) {
+	l.visited++
 	_, key := database.Split(e.Key)
 	switch a := &l.Args; {
 	case !l.Sees(e), !a.Glob.MayMatch(key):
@@ -98,8 +108,8 @@ func (l *Lister) visit(e *store.Entry) {
 // step visits about limit entries, advances the cursor, and calls found for the keys that match.
 func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 	most := KeyStep
-	if l.Remote {
-		most = remoteStep
+	if l.Remote || l.Args.Count > maxShortScanCount {
+		most = LongStep
 	}
 	*cursor = l.Source.Walk(&l.only, *cursor, min(limit, most), l.visit)
 	from := 0
@@ -156,7 +166,9 @@ func (l *Lister) scan(w *resp.Writer, args [][]byte) error {
 	l.Args.Scan = scan
 	next, err := l.page(false)
 	if err == nil {
-		l.list.WriteScan(w, next)
+		w.Array(2)
+		w.BulkString(strconv.FormatUint(respCursor(next, l.ClusterVersion), 10))
+		l.list.Write(w)
 	}
 	return err
 }
@@ -179,50 +191,109 @@ func (l *Lister) clusterScan(w *resp.Writer, args [][]byte) (err error) {
 	return err
 }
 
-// page adds the keys of one page to l.list. COUNT is only a hint: a page with large keys ends earlier.
+// page adds the keys of one page to l.list. The page ends after COUNT entries, or earlier at a limit.
 func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	next = l.Args.Cursor
 	count := l.Args.Count
-	steps := (count + KeyStep - 1) / KeyStep
+	steps := 1 + count/(KeyStep/4) // a step ends early in a sparse table
+	examined := &l.visited
 	if l.Remote {
-		steps = remoteScanSteps
+		steps = remoteScanSteps + count/(LongStep/4)
+		examined = &l.list.N // the other nodes have left out some of the keys that do not match
 	}
-	for range steps {
-		err = l.step(&next, count-l.list.N, l.list.Add)
-		full := l.list.N >= count || l.compared > ScanPageBytes || l.only.Skipped > MaxSkippedInPage
-		left := onePartition && CursorPartition(next) != CursorPartition(l.Args.Cursor)
-		if err != nil || next == 0 || full || left {
+	free := max(count, freePartitions)
+	for stepSize := count; steps > 0; {
+		from, before := next, l.list
+		if err := l.step(&next, min(count-*examined, stepSize), l.list.Add); err != nil {
+			return 0, err
+		}
+		if !l.pageFits() && (from != l.Args.Cursor || stepSize > 1) { // undo the step
+			l.list.N = before.N
+			l.list.encoded = before.encoded
+			if from != l.Args.Cursor {
+				return from, nil
+			}
+			next = from
+			l.visited = 0
+			stepSize = 1
+			continue
+		}
+		crossed := CursorPartition(next) != CursorPartition(from)
+		tooLong := l.compared > ScanPageBytes || l.only.Skipped > MaxSkippedInPage
+		full := *examined >= count || (tooLong && count <= maxShortScanCount)
+		if next == 0 || full || (crossed && onePartition) {
 			break
 		}
+		if crossed && free > 0 {
+			free--
+		} else {
+			steps--
+		}
 	}
-	return next, err
+	return next, nil
 }
 
-// randomKey chooses among the first keys after a random cursor. It gives up after about a million entries of
-// other databases or users.
+// pageFits reports whether l.list is small enough for a page, and charges a large one. A page may take half of
+// output-limit, which leaves the rest for the other replies of a pipeline or transaction.
+func (l *Lister) pageFits() bool {
+	size := l.list.Size()
+	if int64(size) > l.OutputLimit/2 || !l.PageMayGrow(size) {
+		return false
+	}
+	return size <= ScanPageBytes || l.list.Charge(l.Account, 0, 0) == nil
+}
+
+// randomKey chooses among the keys that follow a random position. If it took the first of them, a key after a
+// large gap would be chosen too often. It gives up after about a million entries of other databases or users.
 func (l *Lister) randomKey(w *resp.Writer) error {
 	const most, sample = 1 << 20, 16
-	var keys [][]byte
-	found := func(key []byte) { keys = append(keys, bytes.Clone(key)) }
-	cursor := l.Source.RandomCursor(l.Database)
-	for visited, ends := 0, 0; keys == nil && ends < 2 && visited+l.only.Skipped < most; visited += sample {
-		if err := l.step(&cursor, sample, found); err != nil {
-			return err
+	var keys []string
+	found := func(key []byte) {
+		if !slices.Contains(keys, string(key)) { // the walk may pass its start again
+			keys = append(keys, string(key))
 		}
+	}
+	cursor, err := l.randomCursor()
+	for visited, ends := 0, 0; err == nil && len(keys) < sample && ends < 2; visited += sample {
+		if visited+l.only.Skipped >= most || (keys != nil && visited >= freePartitions*sample) {
+			break
+		}
+		err = l.step(&cursor, sample, found)
 		if cursor == 0 {
 			ends++
 		}
 	}
-	if keys == nil {
+	switch {
+	case err != nil:
+		return err
+	case keys == nil:
 		w.Null()
-	} else {
-		w.Bulk(keys[rand.IntN(len(keys))])
+	default:
+		w.BulkString(keys[rand.IntN(len(keys))])
 	}
 	return nil
 }
 
-// RandomPartition returns the cursor of the start of a random partition.
-func RandomPartition(slots *ring.Table) uint64 { return uint64(rand.IntN(slots.Len())) << CursorBits }
+// randomCursor chooses a partition with a probability proportional to its size, and a random offset in it.
+func (l *Lister) randomCursor() (uint64, error) {
+	counts := l.Source.KeyCounts(l.Database)
+	partition := rand.IntN(len(counts))
+	var total int64
+	for i, n := range counts {
+		total += n
+		if n > 0 && rand.Int64N(total) < n {
+			partition = i
+		}
+	}
+	// An offset is valid only with the tag of the partition's table, which a first step reveals.
+	start := uint64(partition) << CursorBits
+	cursor := start
+	err := l.step(&cursor, 1, func([]byte) {})
+	if cursor&begunBit == 0 || CursorPartition(cursor) != partition { // the step has finished the partition
+		return start, err
+	}
+	return cursor&^offsetMask | rand.Uint64N(1<<OffsetBits), err
+}
 
 // slot executes CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT.
 func (l *Lister) slot(w *resp.Writer, args [][]byte) error {

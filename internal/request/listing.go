@@ -15,13 +15,13 @@ import (
 
 // The arguments and replies of commands that list keys. Both backends need them.
 
-// ScanPageBytes is the size at which a page of a scan ends.
+// ScanPageBytes is the size at which a page of a native scan ends, and that of a SCAN unless it is long.
 const ScanPageBytes = 1 << 20
 
 const (
 	defaultScanCount = 10
-	// maxScanCount limits the work of one SCAN, even if COUNT is higher.
-	maxScanCount = 10_000
+	// maxShortScanCount is the largest COUNT of a scan that is not long: see IsLongScan.
+	maxShortScanCount = 1000
 )
 
 // Scan holds the arguments of SCAN.
@@ -49,6 +49,26 @@ func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
 	return s, err
 }
 
+// IsScan reports whether a request is SCAN or CLUSTERSCAN. Their pages end before they need too much memory.
+func (r *Request) IsScan() bool {
+	if r.Form != Single {
+		return false
+	}
+	tag := r.FirstSpec().Tag
+	return tag == command.TagScan || tag == command.TagClusterScan
+}
+
+// IsLongScan reports whether the arguments of SCAN or CLUSTERSCAN have such a large COUNT that the command can
+// take as long as KEYS.
+func IsLongScan(args [][]byte) bool {
+	for i := 2; i+1 < len(args); i += 2 {
+		if n, _ := resp.ParseInt(args[i+1]); n > maxShortScanCount && resp.EqualFold(args[i], "count") {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *Scan) parseOption(name, value []byte) (err *resp.Error) {
 	switch strings.ToLower(string(name)) {
 	case "count":
@@ -59,7 +79,7 @@ func (s *Scan) parseOption(name, value []byte) (err *resp.Error) {
 		if n < 1 {
 			return ErrSyntax
 		}
-		s.Count = int(min(n, maxScanCount))
+		s.Count = int(min(n, math.MaxInt32))
 	case "match":
 		s.Pattern = value
 		s.Glob, err = glob.Compile(value)
@@ -154,13 +174,6 @@ func (l *KeyList) Release(account resp.Account) {
 func (l *KeyList) Write(w *resp.Writer) {
 	w.Array(l.N)
 	w.Raw(l.encoded.Buf)
-}
-
-// WriteScan writes the reply of SCAN: the next cursor and the keys.
-func (l *KeyList) WriteScan(w *resp.Writer, next uint64) {
-	w.Array(2)
-	w.BulkString(strconv.FormatUint(respCursor(next), 10))
-	l.Write(w)
 }
 
 // ListedSlot returns a slot of the one partition that has all keys which an AboutAllKeys command is

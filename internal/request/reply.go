@@ -85,11 +85,16 @@ func (r *Reply) Charge(client Client) {
 	}
 }
 
+// ListingFits reports whether the buffers can hold the reply of a listing now.
+func ListingFits(client Client, bytes int) bool {
+	return bytes <= PromptReplyBytes || !client.ReplyMustWait(bytes)
+}
+
 // ChargeListing is Charge for the reply of a request that has changed nothing and whose size was
 // not known in advance, such as KEYS. If the buffers are full, it replaces a large reply with
-// an error.
-func (r *Reply) ChargeListing(client Client) {
-	if len(r.W.Buf) > PromptReplyBytes && client.ReplyMustWait(len(r.W.Buf)) {
+// an error, unless the reply is the page of a scan, which has checked ListingFits while it grew.
+func (r *Reply) ChargeListing(client Client, isScan bool) {
+	if !isScan && !ListingFits(client, len(r.W.Buf)) {
 		r.W.Buf = nil
 		r.Err = ErrBuffersFull
 	}

@@ -152,8 +152,9 @@ func (e *Engine) Cached() (scripts, bytes int) {
 // equal results and equal calls: there is no other source of time or random numbers.
 type Input struct {
 	Keys, Args [][]byte
-	// Seed begins the numbers of math.random.
-	Seed int32
+	// Seed determines the numbers of math.random. Its lower 48 bits count, and n<<16 has the effect of
+	// math.randomseed(n).
+	Seed uint64
 	// Call executes a command and appends its reply to dst, encoded in RESP version 2 or 3. The arguments are
 	// valid only during the call. Call may replace one in the list, but must not change its bytes.
 	Call func(dst []byte, version int, args [][]byte) []byte

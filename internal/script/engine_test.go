@@ -309,3 +309,20 @@ func TestMemory_OfALongStringIsCountedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestRandom_UsesAll48BitsOfItsSeed(t *testing.T) {
+	e := New(Options{})
+	s, err := e.Load("return tostring(math.random()) .. math.random()")
+	if err != nil {
+		t.Fatal(err)
+	}
+	results := map[string]bool{}
+	for bit := range 48 {
+		w := resp.Writer{Proto: 2}
+		e.Run(&w, s, Input{Seed: 1 << bit})
+		results[string(w.Buf)] = true
+	}
+	if len(results) != 48 {
+		t.Errorf("48 seeds gave %d different results", len(results))
+	}
+}

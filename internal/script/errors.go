@@ -22,6 +22,11 @@ func (L thread) site(level int) (c *chunk, instruction int, ok bool) {
 			level++
 		}
 	}
+	return L.siteOf(frame)
+}
+
+// siteOf is site for a frame whose source and line are filled in.
+func (L thread) siteOf(frame *lua.Debug) (c *chunk, instruction int, ok bool) {
 	number, marked := strings.CutPrefix(frame.Source, nameMark)
 	if !marked {
 		return nil, 0, false

@@ -70,11 +70,14 @@ func openUpvalues(L *lua.LState) **lua.Upvalue {
 	return (**lua.Upvalue)(unsafe.Add(unsafe.Pointer(L), upvaluesOffset))
 }
 
-// resultsIgnored reports whether the running function was called as a statement.
-func resultsIgnored(L *lua.LState) bool {
+// expectedResults returns how many results the caller of the running function uses, or lua.MultRet for all.
+func expectedResults(L *lua.LState) int {
 	frame := *(*unsafe.Pointer)(unsafe.Add(unsafe.Pointer(L), frameField.Offset))
-	return *(*int)(unsafe.Add(frame, resultsOffset)) == 0
+	return *(*int)(unsafe.Add(frame, resultsOffset))
 }
+
+// resultsIgnored reports whether the running function was called as a statement.
+func resultsIgnored(L *lua.LState) bool { return expectedResults(L) == 0 }
 
 // registers returns all registers of a coroutine or of the main thread, and how many are in use.
 func registers(L *lua.LState) (values []lua.LValue, top int) {

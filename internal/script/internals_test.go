@@ -25,3 +25,17 @@ func TestInternals_MatchTheLibrary(t *testing.T) {
 		t.Errorf("the number of results is a %v", got)
 	}
 }
+
+// Otherwise each # would pass all removed elements, and emptying a stack would take quadratic time.
+func TestTableLength_ForgetsRemovedElements(t *testing.T) {
+	table := new(lua.LTable)
+	for i := 1; i <= 100; i++ {
+		table.RawSetInt(i, lua.LTrue)
+	}
+	for want := 99; want >= 0; want-- {
+		table.RawSetInt(want+1, lua.LNil)
+		if got := tableLength(table); got != want || len(fieldsOf(table).array) != want {
+			t.Fatalf("the length is %d with %d slots, want %d of both", got, len(fieldsOf(table).array), want)
+		}
+	}
+}

@@ -7,7 +7,7 @@ var coroutineFunctions = map[string]function{
 	"create": func(L thread) int { L.Push(L.newThread()); return 1 },
 	"resume": func(L thread) int {
 		results, err := L.resume(L.coroutine(), arguments(L, 2))
-		if err != lua.LNil {
+		if err != nil {
 			return L.pushAll(lua.LFalse, err)
 		}
 		L.Push(lua.LTrue)
@@ -15,7 +15,7 @@ var coroutineFunctions = map[string]function{
 	},
 	"running": func(L thread) int {
 		if L.LState == L.state {
-			return 0
+			return L.pushAll(lua.LNil)
 		}
 		L.Push(L.LState)
 		return 1
@@ -28,7 +28,7 @@ var coroutineFunctions = map[string]function{
 		th := L.newThread()
 		L.Push(L.closure(func(L thread) int {
 			results, err := L.resume(th, arguments(L, 1))
-			if err != lua.LNil {
+			if err != nil {
 				if text, ok := toText(err); ok {
 					L.reserve(len(text))
 					err = lua.LString(L.where(1) + text)
@@ -39,19 +39,39 @@ var coroutineFunctions = map[string]function{
 		}, th))
 		return 1
 	},
-	"yield": func(L thread) int {
-		// gopher-lua cannot leave a function written in Go, such as pcall, and come back. Neither can Lua 5.1.
-		for level := 1; ; level++ {
-			frame, ok := L.GetStack(level)
-			if !ok {
-				break
-			}
-			if fn, err := L.GetInfo("f", frame, lua.LNil); err != nil || fn.(*lua.LFunction).IsG {
-				L.raiseText("attempt to yield across metamethod/C-call boundary")
+	"yield": yield,
+}
+
+// yield is coroutine.yield.
+//
+// gopher-lua's Resume returns one nil in place of no values. So a coroutine passes one extra value before its own
+// ones: the number of results that its call of yield expects from the next resume, or lua.MultRet.
+func yield(L thread) int {
+	if L.LState == L.state || !L.mayYield() {
+		L.raiseText("attempt to yield across metamethod/C-call boundary")
+	}
+	L.Insert(lua.LNumber(expectedResults(L.LState)), 1)
+	return -1 // as LState.Yield, for all values on the stack
+}
+
+// mayYield reports whether all running functions are written in Lua, and are executing an ordinary call.
+// gopher-lua cannot leave pcall, a metamethod or the iterator of a loop, and come back. Neither can Lua 5.1.
+func (L thread) mayYield() bool {
+	for level := 1; ; level++ {
+		frame, ok := L.GetStack(level)
+		if !ok {
+			return true
+		}
+		if fn, err := L.GetInfo("fSl", frame, lua.LNil); err != nil || fn.(*lua.LFunction).IsG {
+			return false
+		}
+		if c, instruction, ok := L.siteOf(frame); ok {
+			p, pc := c.locate(instruction)
+			if op := opcode(p.Code[pc]); op != lua.OP_CALL && op != lua.OP_TAILCALL {
+				return false
 			}
 		}
-		return L.Yield(arguments(L, 1)...)
-	},
+	}
 }
 
 func arguments(L thread, from int) []lua.LValue {
@@ -78,9 +98,10 @@ func status(L, th *lua.LState) string {
 }
 
 // newStarter compiles the function that each coroutine begins with. It lets enter prepare the coroutine, and
-// calls the coroutine's own function.
+// calls the coroutine's own function. That must not be a tail call, or a tail call of yield would leave
+// gopher-lua no function to return to. For the first result, see yield.
 func (vm *machine) newStarter() *lua.LFunction {
-	const source = "local enter, f = ... return function(...) enter() return f(...) end"
+	const source = "local enter, f = ... return function(...) enter() return -1, f(...) end"
 	c, err := compile(source, "coroutine", -1, linker{})
 	if err != nil {
 		panic(err)
@@ -111,7 +132,7 @@ func (L thread) newThread() *lua.LState {
 // the goroutine, together with maxNesting.
 const maxThreadDepth = 1000
 
-// resume returns the results of a coroutine, or the value of the error that ended it.
+// resume returns the results of a coroutine, or the value of the error that ended it, which may be lua.LNil.
 func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LValue) {
 	if s := status(L.LState, th); s != "suspended" {
 		return nil, lua.LString("cannot resume " + s + " coroutine")
@@ -121,6 +142,10 @@ func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LVa
 	}
 	fn := L.threads[th]
 	delete(L.threads, th)
+	if fn == nil { // it has yielded
+		args = adjust(args, int(th.Get(-1).(lua.LNumber)))
+		th.Pop(1)
+	}
 	nesting := L.nesting
 	building := L.meter.building
 	L.nesting++
@@ -138,7 +163,22 @@ func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LVa
 		}
 		return nil, value
 	}
-	return results, lua.LNil
+	if state == lua.ResumeYield {
+		th.Push(results[0]) // the next resume needs it
+	}
+	return results[1:], nil
+}
+
+// adjust cuts or pads the values of a resume to the number that yield must return. gopher-lua would leave the
+// missing ones undefined.
+func adjust(values []lua.LValue, expected int) []lua.LValue {
+	if expected == lua.MultRet {
+		return values
+	}
+	for len(values) < expected {
+		values = append(values, lua.LNil)
+	}
+	return values[:expected]
 }
 
 // coroutine returns the first argument, which must be a coroutine.

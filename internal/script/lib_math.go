@@ -9,7 +9,10 @@ import (
 // random is the generator of C's lrand48, which Redis uses on every system.
 type random uint64
 
-func (r *random) seed(n int32) { *r = random(uint32(n))<<16 | 0x330e }
+// seedFiller is the lower 16 bits of the state after srand48.
+const seedFiller = 0x330e
+
+func (r *random) seed(n int32) { *r = random(uint32(n))<<16 | seedFiller }
 
 // next returns a number in [0, 1).
 func (r *random) next() float64 {
@@ -70,10 +73,10 @@ func mathFunctions() map[string]function {
 		"cos":   math.Cos,
 		"cosh":  math.Cosh,
 		"deg":   func(f float64) float64 { return f / (math.Pi / 180) },
-		"exp":   math.Exp,
+		"exp":   exponential,
 		"floor": math.Floor,
-		"log":   math.Log,
-		"log10": math.Log10,
+		"log":   logarithm,
+		"log10": log10,
 		"rad":   func(f float64) float64 { return f * (math.Pi / 180) },
 		"sin":   math.Sin,
 		"sinh":  math.Sinh,
@@ -84,7 +87,7 @@ func mathFunctions() map[string]function {
 		functions[name] = func(L thread) int { return L.pushNumber(f(L.number(1))) }
 	}
 	for name, f := range map[string]func(a, b float64) float64{
-		"atan2": math.Atan2, "fmod": math.Mod, "mod": math.Mod, "pow": math.Pow,
+		"atan2": math.Atan2, "fmod": math.Mod, "mod": math.Mod, "pow": power,
 	} {
 		functions[name] = func(L thread) int {
 			b := L.number(2) // checked first, as in Redis

@@ -26,7 +26,12 @@ var tableFunctions = map[string]function{
 // tableLength is #t. Arrays longer than the array part continue in the hash part; there, the end is found by
 // bisection.
 func tableLength(t *lua.LTable) int {
-	n := t.Len()
+	f := fieldsOf(t)
+	n := len(f.array)
+	for n > 0 && f.array[n-1] == lua.LNil {
+		n--
+	}
+	f.array = f.array[:n] // otherwise, emptying a stack with t[#t] = nil takes quadratic time
 	if n < arrayLimit-1 {
 		return n
 	}
@@ -52,7 +57,7 @@ func tableGet(t *lua.LTable, i int) lua.LValue {
 	return t.RawGet(lua.LNumber(i))
 }
 
-// nextEntry is t.Next for a table that may have lost entries since it has returned key. If table.remove
+// nextEntry is t.Next for a table that may have lost entries since it has returned key. If table.remove or #
 // has moved the end of the array before that key, gopher-lua would skip the first other field
 // (findings/gopher-lua-next-skips-a-field.sh).
 func nextEntry(t *lua.LTable, key lua.LValue) (next, value lua.LValue) {

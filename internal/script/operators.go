@@ -11,6 +11,7 @@ import (
 var helperFunctions = map[string]function{
 	concatName: concat, moduloName: modulo, lengthName: length, boundName: bound,
 	listName: newList, recordName: newRecord,
+	powerName: func(L thread) int { return L.pushAll(L.arithmetic("__pow", power)) },
 }
 
 // newList is {a, b, c}.
@@ -179,7 +180,7 @@ var textArithmetic = map[string]func(a, b float64) float64{
 	"__sub": func(a, b float64) float64 { return a - b },
 	"__mul": func(a, b float64) float64 { return a * b },
 	"__div": func(a, b float64) float64 { return a / b },
-	"__pow": math.Pow,
+	"__pow": power,
 	"__mod": remainder,
 }
 

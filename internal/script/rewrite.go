@@ -2,7 +2,6 @@ package script
 
 import (
 	"errors"
-	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 const (
 	concatName = "(concat)"
 	moduloName = "(modulo)"
+	powerName  = "(power)"
 	lengthName = "(length)"
 	boundName  = "(bound)"
 	listName   = "(list)"
@@ -27,7 +27,6 @@ const maxSyntaxDepth = 8000
 
 // rewriter replaces the operations whose results differ inside gopher-lua's VM by calls of helpers.
 type rewriter struct {
-	meta      bool // the source mentions __mod: metatables decide
 	operands  int  // registers that the enclosing table constructors need as calls
 	functions int  // how many functions enclose the current node
 	vararg    bool // the main function uses "..."
@@ -44,7 +43,7 @@ type rewriter struct {
 //
 // A chunk itself would get a table "arg" for each run.
 func rewriteChunk(chunk []ast.Stmt, source string) ([]ast.Stmt, error) {
-	r := rewriter{meta: strings.Contains(source, "__mod")}
+	var r rewriter
 	r.stmts(chunk)
 	main := &ast.FunctionExpr{ParList: &ast.ParList{HasVargs: r.vararg}, Stmts: chunk}
 	main.SetLine(1)
@@ -133,8 +132,11 @@ func (r *rewriter) expr(e ast.Expr) ast.Expr {
 		return r.concat(e)
 	case *ast.ArithmeticOpExpr:
 		r.replace(&e.Lhs, &e.Rhs)
-		if e.Operator == "%" && !r.wholeModulus(e.Lhs, e.Rhs) {
+		switch e.Operator {
+		case "%":
 			return call(e, moduloName, e.Lhs, e.Rhs)
+		case "^":
+			return r.power(e)
 		}
 	case *ast.UnaryMinusOpExpr:
 		r.replace(&e.Expr)
@@ -187,19 +189,19 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 
 const maxOperands = 50
 
-// wholeModulus reports whether rhs is a whole number other than 0, and lhs is no constant. Then the
-// VM's own result is right, and a little faster than a call.
-func (r *rewriter) wholeModulus(lhs, rhs ast.Expr) bool {
-	switch lhs.(type) {
-	case *ast.NumberExpr, *ast.UnaryMinusOpExpr, *ast.ArithmeticOpExpr:
-		return false
+// power replaces x ^ y by a call, or by its result if that is a constant such as 2^32.
+func (r *rewriter) power(e *ast.ArithmeticOpExpr) ast.Expr {
+	base, baseIsNumber := e.Lhs.(*ast.NumberExpr)
+	exponent, exponentIsNumber := e.Rhs.(*ast.NumberExpr)
+	if baseIsNumber && exponentIsNumber {
+		x, _ := parseNumber(base.Value) // rewriter.number reports an invalid one
+		y, _ := parseNumber(exponent.Value)
+		if result := power(float64(x), float64(y)); isPositiveAndFinite(result) {
+			base.Value = strconv.FormatFloat(result, 'g', -1, 64)
+			return base
+		}
 	}
-	n, ok := rhs.(*ast.NumberExpr)
-	if !ok || r.meta {
-		return false
-	}
-	f, _ := parseNumber(n.Value)
-	return f != 0 && float64(f) == math.Trunc(float64(f)) && math.Abs(float64(f)) < 1<<53
+	return call(e, powerName, e.Lhs, e.Rhs)
 }
 
 // table replaces a short constructor by a call, which takes its table from the arena. The constructor

@@ -88,7 +88,7 @@ func (vm *machine) begin(s *Script, in *Input) {
 	vm.resp = 2
 	vm.json = defaultJSON
 	vm.chunks = append(vm.chunks[:0], s.chunk)
-	vm.random.seed(in.Seed)
+	vm.random = random(in.Seed ^ seedFiller)
 	vm.nesting = 0
 	vm.compiled = 0
 	vm.position = "=[C]:-1"

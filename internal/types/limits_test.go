@@ -241,7 +241,7 @@ func TestLimits_EndATransactionOfManyScans(t *testing.T) {
 		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS string 1",
 		"LRANGE list 0 -1", "SORT_RO list ALPHA LIMIT 0 1", "ZINTERCARD 2 sorted sorted", "SINTERCARD 1 set",
 		"XPENDING stream old IDLE 5000 - + 10", "XAUTOCLAIM stream old bob 5000 0", "DUMP list",
-		"SSCAN set 0 COUNT 1000 MATCH none", "MEMORY USAGE list SAMPLES 0",
+		"MEMORY USAGE list SAMPLES 0",
 	} {
 		var replies []string
 		x.ApplyLimited(command.Limits{Reply: 1 << 30, Work: 20_000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)

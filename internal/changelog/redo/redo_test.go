@@ -29,6 +29,7 @@ func record(x *commandtest.Executor, line string) *changelog.Record {
 
 func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
+	large := strings.Repeat("v", 5000)
 	for _, c := range [][2]string{
 		{"SET k v NX EX 10", "0 SET k v PXAT 1700000010000"},
 		{"SET k w NX", ""},
@@ -50,6 +51,12 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 		{"SORT s ALPHA STORE l", "0 RESTORE l 0 … ABSTTL REPLACE"},
 		{"SPOP s", "0 SREM s ?"},
 		{"XADD x MAXLEN 5 * f v", "0 XADD x MAXLEN 5 1700000000000-0 f v"},
+		// The change log is replayed at version 1, in which ~ ignores the size of entries.
+		{"XADD y 1 f " + large, "0 XADD y 1-0 f " + large},
+		{"XADD y NOMKSTREAM MAXLEN ~ 1 LIMIT 5 2 f " + large, "0 XADD y maxlen 1 2-0 f " + large},
+		{"XADD y IDMP p i MINID ~ 3 * f " + large, "0 XADD y minid 1700000000000-0 IDMP p i * f " + large},
+		{"XADD y MAXLEN ~ 5 * f v", "0 XADD y MAXLEN ~ 5 1700000000000-1 f v"},
+		{"XTRIM y MAXLEN ~ 1 DELREF", "0 XTRIM y maxlen 1 delref"},
 		{`RPUSH "\x00db3l" a`, "3 RPUSH l a"},
 		{`VEGA MOVE "\x00db3l" "\x00db4l"`, "3 MOVE l 4"},
 	} {

@@ -3,8 +3,9 @@ package dataset
 import (
 	"cmp"
 	"errors"
-	"math/rand/v2"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -80,24 +81,35 @@ func (l *Listing) Failure() error {
 	return nil
 }
 
-// RandomCursor implements request.KeySource. It chooses a partition with a probability proportional to its size,
-// and a random offset in it.
-func (l *Listing) RandomCursor(db int) uint64 {
-	d := l.data
-	at := rand.Int64N(max(d.CountKeys(db, l.Includes), 1))
-	for _, p := range d.Present() {
-		at -= d.CountKeys(db, func(other *partition.Partition) bool { return other == p && l.Includes(p) })
-		if at < 0 {
-			return cursorAt(p, rand.Uint64N(1<<offsetBits))
+// KeyCounts implements request.KeySource.
+func (l *Listing) KeyCounts(db int) []int64 {
+	present := l.data.Present()
+	counts := make([]int64, len(present))
+	for i, p := range present {
+		if l.Includes(p) {
+			counts[i] = int64(p.Databases()[db].Entries)
 		}
 	}
-	return 0
+	return counts
 }
 
-// NewLister returns a request.Lister with the settings of this node.
+// NewLister returns a request.Lister with the settings of this node. The caller must set PageMayGrow.
 func (d *Dataset) NewLister(from request.KeySource, caller request.Caller, account resp.Account) *request.Lister {
 	return &request.Lister{
 		Source: from, Caller: caller, Account: account,
 		Slots: d.Slots.Load, Commands: d.Commands, OutputLimit: d.Live.Current().OutputLimit,
+		ClusterVersion: d.ClusterVersion.Current(),
 	}
+}
+
+// PageLimits returns command.Call.PageLimits for a request whose reply already has some bytes. Each byte of
+// the page will need expansion bytes of memory. A small page needs no free buffers, so that a full node can be
+// drained.
+//
+// It ignores request.Options.ReplyLimit, because a proxy retries a read that exceeds that limit.
+func (d *Dataset) PageLimits(replied int, expansion int64) command.Limits {
+	l := d.ReadLimits()
+	affordable := max(d.Buffers.Available()/expansion, budget.Small)
+	l.Reply = min(max(l.Reply-int64(replied), MinReplyBytes), affordable)
+	return l
 }

@@ -19,9 +19,9 @@ import (
 // scan. So clients can use a cursor on every node.
 //
 // At the start of a partition, tag and offset are 0. The cursor 0 starts a scan, and as a result it means the
-// end. From partition 32 on, the last bits of an offset are 0: see request.CursorSpare.
+// end. Unless a scan is store.Filter.Precise, the last bits of an offset are 0: see request.CursorSpare.
 const (
-	offsetBits = 34
+	offsetBits = request.OffsetBits
 	offsetMask = 1<<offsetBits - 1
 	tagBits    = request.CursorBits - offsetBits
 	innerMask  = 1<<request.CursorBits - 1
@@ -47,15 +47,15 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 		from = cursor & offsetMask
 	}
 	at := table.ScanOnly(only, from<<tagBits, max(limit, 1), own)
-	at = table.ScanToMultiple(only, at, 1<<(tagBits+request.CursorSpare(number)), own)
+	unit := uint64(1) << tagBits
+	if !only.Precise {
+		unit <<= request.CursorSpare(number)
+	}
+	at = table.ScanToMultiple(only, at, unit, own)
 	if at == 0 {
 		return d.cursorAfter(number)
 	}
-	return cursorAt(d.Partitions[number], at>>tagBits)
-}
-
-func cursorAt(p *partition.Partition, offset uint64) uint64 {
-	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<offsetBits | offset
+	return uint64(number)<<request.CursorBits | tagOf(table)<<offsetBits | at>>tagBits
 }
 
 // cursorAfter returns the cursor for the start of the next partition, or 0 after the last one.

@@ -44,6 +44,7 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 	command.SetVersion(entry, data.ClusterVersion.Current())
 	if spec.Do != nil {
 		command.SetProto(entry, out.W.Proto)
+		entry = dataset.AddSeed(entry, command.HeaderBytes, spec)
 		if spec.NeedsLimits(cmd.Args) {
 			entry = command.AppendLimits(entry, data.WriteLimits())
 		}

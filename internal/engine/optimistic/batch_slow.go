@@ -138,7 +138,7 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 		m.noteValue(len(arg))
 	}
 
-	in.Seed = b.ws.keyless.seed(b.ws.job)
+	in.Seed = b.ws.keyless.seed(b.ws.job, b.ws.clusterVersion)
 	in.Control = control
 	err := e.Scripts.Run(w, s, in)
 	e.Running.end(run)

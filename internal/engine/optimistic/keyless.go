@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -29,12 +30,16 @@ type keylessState struct {
 }
 
 // seed returns the seed of math.random for the next script of a job.
-func (k *keylessState) seed(j *job) int32 {
+func (k *keylessState) seed(j *job, v clusterversion.Version) uint64 {
 	if j.session == nil || j.slot != request.NoSlot {
-		return rand.Int32()
+		return rand.Uint64()
 	}
 	k.seeds++ // the scripts of one transaction get different numbers
-	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:])+k.seeds, j.session.Seq)).Int32()
+	source := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:])+k.seeds, j.session.Seq))
+	if v < clusterversion.V4 { // an older node may run another attempt, and it uses only 31 bits
+		return uint64(source.Int32()) << 16
+	}
+	return source.Uint64()
 }
 
 // noteVaryingInput records that the job has got a value which another attempt may not get. That matters only

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -91,6 +92,10 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	outerDatabase := ws.Database
 	ws.Database = db
 	ws.inScript = true
+	ws.time = time.Time{}
+	if keys > 0 {
+		ws.firstScriptKey = args[3]
+	}
 	ws.readOnly = readOnly || s.Flags().NoWrites
 	ws.allowOOM = s.Flags().AllowOOM
 	ws.mayWrite = ws.mayWrite || (!ws.readOnly && ws.userMayWrite())
@@ -98,6 +103,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	// The next command of a transaction must not inherit the state of the script.
 	ws.Database = outerDatabase
 	ws.inScript = false
+	ws.firstScriptKey = nil
 	ws.readOnly = false
 	ws.allowOOM = false
 	return err

@@ -139,6 +139,9 @@ func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 		return ws.runRead(w, cmd)
 	}
 	c := &remote.Command{Args: cmd.Args, Proto: w.Proto, InScript: ws.inScript, Now: ws.now, Limits: ws.call.Limits}
+	if cmd.Spec.Has(command.ReturnsPages) {
+		c.Limits = ws.call.PageLimits
+	}
 	c.Limits.Reply = min(c.Limits.Reply, s.runner.ReadLimits().Reply) // the leader does not charge the reply
 	outcome, err := s.Execute(c, keysOf(cmd), 0)
 	switch {
@@ -216,9 +219,21 @@ func (s *clusterSource) scan(only *store.Filter, cursor uint64, limit int, visit
 	return next
 }
 
+// mayDelayWrites implements keyScanner. Only the other leaders know whether their writes are waiting.
+func (s *clusterSource) mayDelayWrites() bool { return true }
+
 // count implements keyScanner.
-func (s *clusterSource) count() int64 {
-	n, err := s.CountKeys(s.ws.Database)
+func (s *clusterSource) count() (total int64) {
+	counts, err := s.CountKeys(s.ws.Database)
 	_ = s.endAttempt(err) // the job ends with it
-	return n
+	for _, n := range counts {
+		total += n
+	}
+	return total
+}
+
+// KeyCounts implements keyScanner.
+func (s *clusterSource) KeyCounts(db int) []int64 {
+	counts, _ := s.CountKeys(db) // the numbers are only weights, and the scan reports a lasting failure
+	return counts
 }

@@ -18,7 +18,7 @@ func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) err
 	if cmd.Spec.Tag != command.TagRandomKey {
 		return s.copySet.executeUndeclared(w, cmd)
 	}
-	return s.ws.list(w, cmd, s.runner.NewListing(false, false))
+	return s.ws.list(w, cmd, s.runner.NewListing(false, false), nil)
 }
 
 // beginListing reserves partitions as reservePartitions does. scan and count then show their keys.
@@ -34,6 +34,14 @@ func (s *localSource) beginListing(only *partition.Partition) error {
 
 // listingExpired implements keyScanner.
 func (s *localSource) listingExpired() bool { return s.partitions.Expired() }
+
+// mayDelayWrites implements keyScanner.
+func (s *localSource) mayDelayWrites() bool { return s.partitions.Wanted() }
+
+// KeyCounts implements keyScanner.
+func (s *localSource) KeyCounts(db int) []int64 {
+	return s.runner.NewListing(false, false).KeyCounts(db)
+}
 
 // scan implements keyScanner.
 func (s *localSource) scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {

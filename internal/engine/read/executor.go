@@ -43,6 +43,7 @@ type executor struct {
 	// missed has the keys for the event keymiss. They are reported only at the end, because the read may begin
 	// again.
 	missed     [][]byte
+	replyStart int  // in the buffer of out
 	shortReply bool // the reply is limited to shortReplyBytes instead of output-limit
 	// stopped is set if the read has no reply because it takes too long.
 	stopped bool
@@ -119,9 +120,11 @@ func (x *executor) runCommands(r *request.Request) {
 	out := x.out
 	call := x.commandCall()
 	before := out.W.Buf
+	x.replyStart = len(before)
 	call.SetCheckpoint(x)
 	call.Limits = x.service.ReadLimits()
 	call.Limits.Reply = r.MaxReply(call.Limits.Reply)
+	call.ClusterVersion = x.service.ClusterVersion.Current()
 	call.VersionOffset = x.service.Versions.VersionOffset()
 	// A GET may have a reply of any size. It copies only one value, and a long read would copy that value twice.
 	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead
@@ -173,6 +176,11 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 	var seed uint64
 	if !spec.ShortRead {
 		seed = rand.Uint64() | 1
+	}
+	if spec.Has(command.ReturnsPages) {
+		const expansion = 4 // the buffer of a reply doubles when it grows
+		x.call.PageLimits = x.service.PageLimits(len(x.out.W.Buf)-x.replyStart, expansion)
+		x.call.PageLimits.Work = x.call.Limits.Work
 	}
 	x.counts = spec.Tag != command.TagVegaVersion && !spec.Uncounted
 	x.touches = r.Touches(spec)

@@ -249,7 +249,7 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 		return exchange.ErrDamaged
 	}
 	w := resp.Writer{Proto: proto}
-	call := command.Call{InScript: inScript, Limits: limits}
+	call := command.Call{InScript: inScript, Limits: limits, ClusterVersion: s.data.ClusterVersion.Current()}
 	call.SetCheckpoint(x)
 	call.Read(spec, args, &w, x, x.now, rand.Uint64()|1)
 	if spec.Uncounted {

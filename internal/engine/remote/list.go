@@ -51,7 +51,7 @@ func readDatabase(in *exchange.Reader) (db int, err error) {
 func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
 	cursor := in.Number()
-	limit := min(in.Int(), request.KeyStep)
+	limit := min(in.Int(), request.LongStep)
 	if err != nil || request.CursorPartition(cursor) != p.Number {
 		return exchange.ErrDamaged
 	}
@@ -65,16 +65,19 @@ func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.R
 	return nil
 }
 
-// CountKeys returns the number of keys in a database of the whole cluster.
-func (v *View) CountKeys(db int) (n int64, err error) {
+// CountKeys returns the number of keys that each partition has in a database. After an error, some are 0.
+func (v *View) CountKeys(db int) (counts []int64, err error) {
 	var out exchange.Writer
 	out.Number(uint64(int64(db)))
+	counts = make([]int64, v.Slots.Len())
 	requests := map[int]exchange.Writer{}
-	for partition := range v.Slots.Len() {
+	for partition := range counts {
 		requests[partition] = out
 	}
-	err = v.ask(exchange.Count, requests, v.timeout, func(_ int, in *exchange.Reader) { n += int64(in.Number()) })
-	return n, err
+	err = v.ask(exchange.Count, requests, v.timeout, func(partition int, in *exchange.Reader) {
+		counts[partition] = int64(in.Number())
+	})
+	return counts, err
 }
 
 // count answers View.CountKeys at the leader.

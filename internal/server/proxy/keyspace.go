@@ -2,6 +2,8 @@ package proxy
 
 import (
 	"context"
+	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -48,6 +50,8 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 			lister := &request.Lister{
 				Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
 				Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
+				ClusterVersion: c.cluster.Version().Current(),
+				PageMayGrow:    func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 			}
 			lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister}
 			return lister.Execute(w, request.Command{Spec: spec, Args: args})
@@ -61,6 +65,7 @@ type background struct {
 	conn    *ConnBackend
 	later   *request.Reply
 	forRESP bool
+	isScan  bool
 	atRisk  [][]byte      // see awaitHandover
 	timeout time.Duration // 0: none
 	work    func(ctx context.Context, w *resp.Writer) error
@@ -73,6 +78,7 @@ func (c *ConnBackend) inBackground(
 ) {
 	b := &background{conn: c, later: c.client.Defer(), forRESP: r.Ordered(), timeout: timeout, work: work}
 	b.atRisk = c.atRisk
+	b.isScan = r.IsScan()
 	b.later.Step = b
 	c.cluster.Start(b)
 }
@@ -89,7 +95,7 @@ func (b *background) Run() {
 		b.later.W.Buf = nil
 		b.later.Err = clientError(err, b.forRESP)
 	}
-	b.later.ChargeListing(b.conn.client)
+	b.later.ChargeListing(b.conn.client, b.isScan)
 	b.later.Done()
 }
 
@@ -139,7 +145,32 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 
 func (k *clusterKeys) Failure() error { return k.err }
 
-func (k *clusterKeys) RandomCursor(int) uint64 { return request.RandomPartition(k.lister.Slots()) }
+// KeyCounts asks the leaders concurrently. In a large cluster it asks only a random sample of the partitions,
+// and it does not wait long for a partition that is unavailable.
+func (k *clusterKeys) KeyCounts(db int) []int64 {
+	const maxAsked, timeout = 64, 500 * time.Millisecond
+	counts := make([]int64, k.lister.Slots().Len())
+	if len(counts) == 1 {
+		return counts
+	}
+	ctx, cancel := context.WithTimeout(k.ctx, timeout)
+	defer cancel()
+	var requests sync.WaitGroup
+	for _, partition := range rand.Perm(len(counts))[:min(len(counts), maxAsked)] {
+		requests.Go(func() {
+			p := partitionRequest{partition: partition}
+			p.req.Op = wire.OpCount
+			p.req.OpFlags = wire.CountListed
+			p.req.Body = append(wire.AppendCountList(nil, []int{partition}), byte(db))
+			p.err = k.cluster.Forward(ctx, partition, &p.req, &p.reply)
+			if p.failure() == nil {
+				counts[partition], _ = wire.DecodeInt(p.reply.Body) // an invalid reply counts as 0
+			}
+		})
+	}
+	requests.Wait()
+	return counts
+}
 
 // prefix returns the bytes that begin all stored keys which match the pattern.
 func (k *clusterKeys) prefix() []byte {

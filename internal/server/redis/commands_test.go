@@ -68,7 +68,7 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 		"SCAN 0":                               "0 10  ",
 		"SCAN 9007199254740991 COUNT 1":        "9007199254740991 1  ",
 		"SCAN 9007199254740992":                "ERR invalid cursor",
-		"scan 5 match a* count 99999 type set": "45035996273704960 10000 a* set",
+		"scan 5 match a* count 99999 type set": "45035996273704960 99999 a* set",
 		"SCAN -1":                              "ERR invalid cursor",
 		"SCAN 0 COUNT":                         "ERR syntax error",
 		"SCAN 0 COUNT 0":                       "ERR syntax error",

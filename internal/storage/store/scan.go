@@ -25,6 +25,9 @@ type Filter struct {
 	// Skipped grows by the work that was spent on other databases: 1 for each of their entries
 	// and ranges, and for each segment or stripe that is not read. Callers limit their work with it.
 	Skipped int
+	// Precise asks a caller that rounds cursors with ScanToMultiple to use its smallest unit. A scan that
+	// copies values sets it, because a few more entries could make a page too large.
+	Precise bool
 }
 
 // MaxSkipped is about how much Filter.Skipped grows in one call of ScanOnly, at most.

@@ -1,9 +1,6 @@
 package store
 
-import (
-	"iter"
-	"math"
-)
+import "iter"
 
 // walk is a place in a collection from which its neighbours are reached quickly.
 type walk struct {
@@ -73,42 +70,39 @@ func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
 	}
 }
 
-// cursorRest is how many low bits of a hash a cursor of Scan leaves out, so that it stays below 2^48.
-const cursorRest = 16
-
-// Scan calls fn for about count elements of a hash, set or sorted set, from cursor on, and returns
-// the next cursor. Cursor 0 begins, and 0 ends. An element that exists during the whole scan is
-// seen exactly once. A small collection is returned by one call. fn must not change the collection.
-func (c *Collection) Scan(cursor uint64, count int, fn func(Element)) (next uint64) {
-	if !c.large {
-		for i := range c.packed.len() {
-			e := c.packed.elem(i)
-			if cursor == 0 || elementHash(c.main.order.keyOf(e))>>cursorRest >= cursor {
-				// it was large when the scan began
-				fn(read(c.kind, e))
+// ByHash returns the elements of a hash, set or sorted set whose hashes are at least from, each with its
+// position. A later call continues at a position, however the collection has changed meanwhile. Positions
+// never decrease. A small collection is not ordered by hash, so all of its elements have the position from.
+// The loop must not change the collection.
+func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
+	return func(yield func(uint64, Element) bool) {
+		if !c.large {
+			for i := range c.packed.len() {
+				e := c.packed.elem(i)
+				wanted := from == 0 || elementHash(c.main.order.keyOf(e)) >= from
+				if wanted && !yield(from, read(c.kind, e)) {
+					return
+				}
+			}
+			return
+		}
+		t := &c.main
+		if c.kind == KindSorted {
+			t = &c.members
+		}
+		t.find(&target{key: from}, &c.p, true)
+		for ; t.stepToNextLeaf(&c.p); c.p.pos++ {
+			raw := t.elem(&c.p)
+			var e Element
+			if c.kind == KindSorted {
+				member, score := cutMember(raw)
+				e = Element{Key: member, Score: scoreOf(score)}
+			} else {
+				e = read(c.kind, raw)
+			}
+			if !yield(t.order.numberOf(raw), e) {
+				return
 			}
 		}
-		return 0
 	}
-	t := &c.main
-	if c.kind == KindSorted {
-		t = &c.members
-	}
-	t.find(&target{key: cursor << cursorRest}, &c.p, true)
-	last := uint64(math.MaxUint64)
-	for ; t.stepToNextLeaf(&c.p); c.p.pos++ {
-		e := t.elem(&c.p)
-		at := t.order.numberOf(e) >> cursorRest
-		if count <= 0 && at != last {
-			return at
-		}
-		if last = at; c.kind == KindSorted {
-			member, score := cutMember(e)
-			fn(Element{Key: member, Score: scoreOf(score)})
-		} else {
-			fn(read(c.kind, e))
-		}
-		count--
-	}
-	return 0
 }

@@ -32,11 +32,8 @@ func Type() *command.Type {
 	}
 }
 
-// listpackFields is Redis's default limit for the fields of a hash in the encoding listpack.
-const listpackFields = 512
-
 func encoding(e *store.Entry) string {
-	name := collection.Encoding(e, listpackFields, "hashtable")
+	name := collection.Encoding(e, collection.ListpackFields, "hashtable")
 	if name == "listpack" && collection.View(e).Expired(command.MaxFieldExpiry) > 0 {
 		return "listpackex"
 	}

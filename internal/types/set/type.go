@@ -5,7 +5,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
@@ -33,21 +32,9 @@ func Type() *command.Type {
 	}
 }
 
-// intSetElements is Redis's default limit for the encoding intset.
-const intSetElements = 512
-
 func encoding(e *store.Entry) string {
-	if members := collection.View(e); members.Len() <= intSetElements && allIntegers(members) {
+	if collection.IsIntSet(collection.View(e)) {
 		return "intset"
 	}
 	return collection.Encoding(e, collection.ListpackElements, "hashtable")
-}
-
-func allIntegers(members *store.Collection) bool {
-	for _, e := range members.From(0) {
-		if _, ok := resp.ParseInt(e.Key); !ok {
-			return false
-		}
-	}
-	return true
 }

@@ -76,27 +76,49 @@ func doXAdd(c *command.Call) {
 	if p != nil {
 		p.record(t.once.request, id)
 	}
-	if s.trim(c, &t) > 0 {
+	removed, exact := s.trim(c, &t)
+	if removed > 0 {
 		c.AddEvent(c.Args[1], "xtrim")
 	}
 	s.save()
-	if !t.once.given { // IDMP allows only the ID *
-		recordAddition(c, id, len(c.Args)-len(fields)-1)
-	}
+	recordAddition(c, &t.once, exact, id, fields)
 	writeStreamID(c.W, id)
 }
 
-// recordAddition lets the history have the ID that the entry has got. It is the argument at a place.
-func recordAddition(c *command.Call, id streamID, place int) {
+// recordAddition records an XADD for the change log, with the ID that its entry has received. exact is
+// as in stream.trim.
+func recordAddition(c *command.Call, once *idempotence, exact [][]byte, id streamID, fields [][]byte) {
+	place := len(c.Args) - len(fields) - 1 // of the ID
+	options := c.Args[2:place]
+	if exact != nil {
+		options = append(exact, once.args...)
+		if once.force {
+			options = append(options, []byte("force"))
+		}
+	}
 	var scratch [41]byte
 	text := id.text(scratch[:0])
-	command.EffectIsCommand(c, "xadd", c.Args[1], len(c.Args)-2)
-	for i := 2; i < len(c.Args); i++ {
-		if i == place {
-			command.EffectArg(c, text)
-		} else {
-			command.EffectArg(c, c.Args[i])
-		}
+	if once.given { // IDMP allows only the ID *
+		text = c.Args[place]
+	}
+	recordCommand(c, "xadd", options, text, fields)
+}
+
+// recordCommand makes another command on the same key the effect of this one. id is nil if it has none.
+func recordCommand(c *command.Call, name string, options [][]byte, id []byte, fields [][]byte) {
+	n := len(options) + len(fields)
+	if id != nil {
+		n++
+	}
+	command.EffectIsCommand(c, name, c.Args[1], n)
+	for _, option := range options {
+		command.EffectArg(c, option)
+	}
+	if id != nil {
+		command.EffectArg(c, id)
+	}
+	for _, field := range fields {
+		command.EffectArg(c, field)
 	}
 }
 

@@ -201,6 +201,7 @@ func contentKey(fields [][]byte) []byte {
 type idempotence struct {
 	request // the key is nil for IDMPAUTO
 	given   bool
+	args    [][]byte // IDMP or IDMPAUTO with its arguments
 	// force is for tools that repeat the log of another server: the entry may have any ID, and is
 	// added even if the request is known.
 	force bool
@@ -233,6 +234,7 @@ func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 		x.key = args[2]
 	}
 	x.producer = args[1]
+	x.args = args[:used]
 	x.given = true
 	return used, err
 }

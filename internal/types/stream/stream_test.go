@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/catalog"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
@@ -132,6 +133,30 @@ func TestXTrim_ApproximateTrimmingRemovesWholeNodes(t *testing.T) {
 	} {
 		if got := x.Line(test.request); got != test.reply+"\r\n" {
 			t.Errorf("%s: %q, want %s", test.request, got, test.reply)
+		}
+	}
+}
+
+// The lengths at version 4 are those of Redis 8.8.
+func TestXAdd_ApproximateTrimmingConsidersTheSizeOfEntries(t *testing.T) {
+	for _, test := range []struct {
+		version     clusterversion.Version
+		bytes, want int
+	}{
+		{clusterversion.V4, 10, 109}, {clusterversion.V4, 100, 45}, {clusterversion.V4, 2000, 11},
+		{clusterversion.V4, 5000, 10}, {clusterversion.V3, 5000, 109},
+	} {
+		x := commandtest.New(t, testTable(t), 2)
+		x.Version = test.version
+		longest := 0
+		for range 250 {
+			x.Line("XADD s MAXLEN ~ 10 * f " + strings.Repeat("v", test.bytes))
+			var length int
+			fmt.Sscanf(x.Line("XLEN s"), ":%d", &length)
+			longest = max(longest, length)
+		}
+		if longest != test.want {
+			t.Errorf("%+v: the stream had up to %d entries", test, longest)
 		}
 	}
 }

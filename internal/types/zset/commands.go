@@ -52,7 +52,7 @@ func sortedMembers() []*command.Spec {
 			Do:      func(c *command.Call) { rankMember(c, true) },
 		},
 		{
-			Name: "zrandmember", Flags: command.FlagReadOnly,
+			Name: "zrandmember", Flags: command.FlagReadOnly, UsesRandom: true,
 			Since: "6.2.0", Complexity: "O(N), N being the number of members returned",
 			Syntax: "key options:[count [WITHSCORES]]",
 			Summary: "Returns random members of a sorted set; " +
@@ -66,6 +66,7 @@ func sortedMembers() []*command.Spec {
 			Summary: "Lists the members of a sorted set and their scores page by page.",
 			Tips:    "nondeterministic_output",
 			Do:      func(c *command.Call) { collection.Scan(c, store.KindSorted) },
+			Traits:  command.ReturnsPages,
 		},
 	}
 }

@@ -1,17 +1,22 @@
 package collection
 
 import (
+	"bytes"
 	"slices"
+	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Redis's default limits for the encoding listpack.
+// Redis's default limits for its compact encodings.
 const (
 	ListpackElements = 128 // of a set or sorted set
+	ListpackFields   = 512 // of a hash
 	listpackBytes    = 64  // of an element
+	intSetElements   = 512
 )
 
 // View returns the collection of an entry, for reading.
@@ -40,6 +45,58 @@ func isListpack(all *store.Collection, most int) bool {
 		}
 	}
 	return true
+}
+
+// IsIntSet reports whether Redis would give a set the encoding intset, which keeps its members in
+// ascending order.
+func IsIntSet(members *store.Collection) bool {
+	if members.Len() > intSetElements {
+		return false
+	}
+	for _, e := range members.From(0) {
+		if _, ok := resp.ParseInt(e.Key); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// isCompact reports whether Redis would give a hash, set or sorted set the encoding listpack or intset.
+func isCompact(all *store.Collection) bool {
+	if all.Kind() == store.KindHash {
+		return isListpack(all, ListpackFields)
+	}
+	return isListpack(all, ListpackElements) || (all.Kind() == store.KindSet && IsIntSet(all))
+}
+
+// SortIntegers sorts the members of a set that the command has written to its reply from c.W.Buf[start]
+// on, if Redis would keep them in an intset. Redis does not promise this order, but programs rely on it.
+func SortIntegers(c *command.Call, start int) {
+	const longest = len("$20\r\n-9223372036854775808\r\n")
+	rest := c.W.Buf[start:]
+	if c.W.Exceeded() || len(rest) > intSetElements*longest {
+		return
+	}
+	numbers := make([]int64, 0, 64)
+	for len(rest) > 0 {
+		header, after, _ := bytes.Cut(rest, []byte("\r\n"))
+		length, _ := resp.ParseInt(header[1:])
+		n, ok := resp.ParseInt(after[:length])
+		if !ok || len(numbers) == intSetElements {
+			return
+		}
+		numbers = append(numbers, n)
+		rest = after[length+2:]
+	}
+	if slices.IsSorted(numbers) || !c.Fixed(command.FixIntegerOrder) {
+		return
+	}
+	slices.Sort(numbers)
+	c.W.Buf = c.W.Buf[:start]
+	var digits [longest]byte
+	for _, n := range numbers {
+		c.W.Bulk(strconv.AppendInt(digits[:0], n, 10))
+	}
 }
 
 // Dump returns Type.Dump for a collection whose elements are those of the format.

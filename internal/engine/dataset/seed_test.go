@@ -1,0 +1,21 @@
+package dataset
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// An older node would halt at an op with a seed.
+func TestAddSeed_WaitsForVersion4(t *testing.T) {
+	for version, want := range map[clusterversion.Version]int{clusterversion.V3: 0, clusterversion.V4: 8} {
+		entry := command.AppendCall(command.Begin(nil), resp.Args("spop", "s"))
+		command.SetVersion(entry, version)
+		seeded := AddSeed(entry, command.HeaderBytes, &command.Spec{UsesRandom: true})
+		if got := len(seeded) - len(entry); got != want {
+			t.Errorf("AddSeed added %d bytes at version %d, want %d", got, version, want)
+		}
+	}
+}

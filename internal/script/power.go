@@ -1,0 +1,100 @@
+package script
+
+import "math"
+
+// The C library that Redis uses rounds powers and logarithms correctly in nearly all cases. Go's can be wrong in
+// the last bits, and math.floor turns that into another whole number: 100 * 64^1.5 becomes 51199. So this file
+// computes them with about 64 bits, and rounds once.
+
+// wide is the sum of two floats, of which low is much smaller (Dekker, A Floating-Point Technique for Extending
+// the Available Precision, 1971).
+type wide struct{ high, low float64 }
+
+// times returns the product. Here and below, a conversion to float64 forbids a fused multiply-add.
+func (a wide) times(b wide) wide {
+	high := float64(a.high * b.high)
+	return wide{high, math.FMA(a.high, b.high, -high) + a.high*b.low + a.low*b.high}
+}
+
+// plus returns the sum, in which high is the nearest float.
+func (a wide) plus(b wide) wide {
+	sum := a.high + b.high
+	fromB := sum - a.high
+	low := (a.high - (sum - fromB)) + (b.high - fromB) + a.low + b.low
+	high := sum + low
+	return wide{high, low - (high - sum)}
+}
+
+// wideLog returns the natural logarithm of a positive, finite number. With x = m × 2^k and s = (m-1) / (m+1),
+// it is k ln 2 + 2 (s + s³/3 + s⁵/5 + …), in which |s| < 0.172.
+func wideLog(x float64) wide {
+	m, k := math.Frexp(x)
+	if m < math.Sqrt2/2 {
+		m *= 2
+		k--
+	}
+	divisor := wide{high: m}.plus(wide{high: 1})
+	s := wide{high: (m - 1) / divisor.high}
+	s.low = (math.FMA(-s.high, divisor.high, m-1) - s.high*divisor.low) / divisor.high
+	square := s.times(s)
+	tail := 0.0
+	for _, c := range [...]float64{
+		1.0 / 25, 1.0 / 23, 1.0 / 21, 1.0 / 19, 1.0 / 17, 1.0 / 15, 1.0 / 13, 1.0 / 11, 1.0 / 9, 1.0 / 7, 1.0 / 5,
+	} {
+		tail = (tail + c) * square.high
+	}
+	third := wide{1.0 / 3, 0x1p-54 / 3}
+	half := s.plus(s.times(square).times(third.plus(wide{high: tail})))
+	ln2 := wide{math.Ln2, math.Ln2 - 0x1.62e42fefa39efp-1}
+	return ln2.times(wide{high: float64(k)}).plus(wide{2 * half.high, 2 * half.low})
+}
+
+// wideExp returns e^x. It corrects Go's result by one step of Newton's method.
+func wideExp(x wide) float64 {
+	rough := math.Exp(x.high)
+	log := wideLog(rough)
+	return math.FMA(rough, (x.high-log.high)+(x.low-log.low), rough)
+}
+
+// maxExponent limits the arguments of wideExp to those whose results are far from an overflow or underflow.
+const maxExponent = 700
+
+func isPositiveAndFinite(x float64) bool { return x > 0 && x <= math.MaxFloat64 }
+
+func exponential(x float64) float64 {
+	if math.Abs(x) < maxExponent {
+		return wideExp(wide{high: x})
+	}
+	return math.Exp(x)
+}
+
+func logarithm(x float64) float64 {
+	if !isPositiveAndFinite(x) {
+		return math.Log(x)
+	}
+	return wideLog(x).high
+}
+
+func log10(x float64) float64 {
+	if !isPositiveAndFinite(x) {
+		return math.Log10(x)
+	}
+	y := wideLog(x).times(wide{math.Log10E, math.Log10E - 0x1.bcb7b1526e50ep-2})
+	return y.high + y.low
+}
+
+func power(x, y float64) float64 {
+	whole := y == math.Trunc(y)
+	exactInGo := y == 2 || y == 0.5 || (x == 2 && whole)
+	if exactInGo || !isPositiveAndFinite(math.Abs(x)) || (x < 0 && !whole) {
+		return math.Pow(x, y)
+	}
+	exponent := wideLog(math.Abs(x)).times(wide{high: y})
+	switch {
+	case !(math.Abs(exponent.high) < maxExponent): // also if it is not a number
+		return math.Pow(x, y)
+	case x < 0 && math.Mod(y, 2) != 0:
+		return -wideExp(exponent)
+	}
+	return wideExp(exponent)
+}

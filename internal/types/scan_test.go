@@ -1,0 +1,84 @@
+package types_test
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func TestScan_EndsItsPageAtALimitAndMissesNothing(t *testing.T) {
+	x := newFilledExecutor(t)
+	for _, limits := range []command.Limits{{Reply: 8000}, {Work: 1000}} {
+		for _, scan := range []string{"SSCAN set %s COUNT 1000000", "ZSCAN sorted %s COUNT 1000000 NOSCORES"} {
+			var members []string
+			pages := 0
+			for cursor := "0"; pages == 0 || cursor != "0"; pages++ {
+				var replies []string
+				x.ApplyLimited(limits, &replies, fmt.Sprintf(scan, cursor), "HLEN hash")
+				resptest.Check(t, replies[0]+replies[1], []any{resptest.Any, resptest.Any}, 1)
+				page := resptest.Strings(replies[0])
+				cursor = page[0]
+				members = append(members, page[1:]...)
+				if _, err := strconv.ParseInt(cursor, 10, 32); err != nil {
+					t.Fatalf("%s: the cursor does not fit into an int32: %v", scan, err)
+				}
+			}
+			slices.Sort(members)
+			if len(members) != 500 || len(slices.Compact(members)) != 500 || pages < 2 {
+				t.Errorf("%s with %+v: %d members in %d pages, want each of 500 once, in several pages",
+					scan, limits, len(members), pages)
+			}
+		}
+	}
+}
+
+func TestScan_ContinuesACursorOfVersion3(t *testing.T) {
+	x := newFilledExecutor(t)
+	x.Version = clusterversion.V3
+	first := resptest.Strings(x.Line("SSCAN set 0 COUNT 100"))
+	if len(first[0]) < 13 {
+		t.Errorf("version 3 returned the cursor %s, want one of 48 bits", first[0])
+	}
+	x.Version = clusterversion.V4
+	rest := resptest.Strings(x.Line("SSCAN set " + first[0] + " COUNT 1000"))
+	got := slices.Concat(first[1:], rest[1:])
+	if want := resptest.Strings(x.Line("SMEMBERS set")); !slices.Equal(got, want) {
+		t.Errorf("the two pages have %d members, want the %d of SMEMBERS", len(got), len(want))
+	}
+}
+
+func TestSet_OfIntegersIsReturnedInAscendingOrder(t *testing.T) {
+	var ascending []string
+	for i := range 512 {
+		ascending = append(ascending, strconv.Itoa(7*i-1000))
+	}
+	descending := slices.Clone(ascending)
+	slices.Reverse(descending)
+	for _, line := range []string{
+		"SMEMBERS s", "SINTER s s", "SUNION none s", "SDIFF s none", "SSCAN s 0", "SRANDMEMBER s 600", "SPOP s 600",
+		"SORT s BY nosort DESC",
+	} {
+		for _, version := range []clusterversion.Version{clusterversion.V3, clusterversion.V4} {
+			wantSorted := version == clusterversion.V4
+			x := commandtest.New(t, types.Table(), 2)
+			x.Version = version
+			x.Line("SADD s " + strings.Join(descending, " "))
+			got := resptest.Strings(x.Line(line))
+			if line == "SSCAN s 0" {
+				got = got[1:]
+			}
+			if slices.Equal(got, ascending) != wantSorted {
+				t.Errorf("%s at version %d = %.40s…, want ascending order: %v",
+					line, version, fmt.Sprint(got), wantSorted)
+			}
+		}
+	}
+}

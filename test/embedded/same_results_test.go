@@ -1,0 +1,155 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// onNodeAndCluster runs a test at a standalone node and at a cluster. The clock of a bubble stands still
+// meanwhile, so nothing can take its variety from the time.
+func onNodeAndCluster(t *testing.T, test func(*testing.T, *resptest.Client)) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				test(t, resptest.Dial(t, inprocess.OneServer(t, nodes)))
+			})
+		})
+	}
+}
+
+func countDistinct(values []string) int {
+	return len(slices.Compact(slices.Sorted(slices.Values(values))))
+}
+
+// fillSet adds n members with a prefix to a set, and creates a key for each of them if withKeys is set.
+func fillSet(c *resptest.Client, set, prefix string, n int, withKeys bool) {
+	sadd := []any{"SADD", set}
+	mset := []any{"MSET"}
+	for i := range n {
+		sadd = append(sadd, fmt.Sprint(prefix, i))
+		mset = append(mset, fmt.Sprint(prefix, i), "v")
+	}
+	c.Want(n, sadd...)
+	if withKeys {
+		c.Want("+OK", mset...)
+	}
+}
+
+func TestScripts_EachSeeTheirOwnTime(t *testing.T) {
+	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
+		const source = `local now = table.concat(redis.call('TIME'), '.')
+		assert(now == table.concat(redis.call('TIME'), '.'))
+		return redis.call('SADD', KEYS[1], now)`
+		script := []string{"EVAL", source, "1", "times"}
+		c.Pipeline(slices.Repeat([][]string{script}, 200))
+		c.Pipeline([][]string{{"MULTI"}, script, script, {"EXEC"}})
+		c.Want(202, "SCARD times")
+	})
+}
+
+func TestRandomCommands_MakeNewChoicesEachTime(t *testing.T) {
+	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
+		fillSet(c, "{d}cards", "card", 52, false)
+		deal := []string{"COPY", "{d}cards", "{d}deck", "REPLACE"}
+		pop := []string{"SPOP", "{d}deck", "8"}
+		const source = "return redis.call('SPOP', KEYS[1], 8)"
+		for _, commands := range [][][]string{
+			{deal, pop},
+			{deal, {"EVAL", source, "1", "{d}deck"}},
+			{deal, {"MULTI"}, pop, {"SET", "other", "1"}, {"EXEC"}},
+			{deal, {"MULTI"}, {"SRANDMEMBER", "{d}deck"}, {"SRANDMEMBER", "{d}deck"}, {"SRANDMEMBER", "{d}deck"},
+				{"SRANDMEMBER", "{d}deck"}, {"SRANDMEMBER", "{d}deck"}, {"SET", "{d}n", "1"}, {"EXEC"}},
+		} {
+			var hands []string
+			for range 10 {
+				replies := c.Pipeline(commands)
+				hand := replies[len(replies)-1]
+				hands = append(hands, hand)
+				for _, card := range resptest.Strings(hand) {
+					if popped := !strings.Contains(fmt.Sprint(commands), "SRAND"); popped && card != "OK" {
+						c.Want(0, "SISMEMBER {d}deck", card) // the log entry has made the same choice
+					}
+				}
+			}
+			if n := countDistinct(hands); n != len(hands) {
+				t.Errorf("%q dealt %d different hands, want %d", commands, n, len(hands))
+			}
+		}
+	})
+}
+
+func TestRandomKey_ChoosesAmongAllKeys(t *testing.T) {
+	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
+		fillSet(c, "alone", "{same}", 200, true)
+		for _, command := range [][]string{{"RANDOMKEY"}, {"EVAL", "return redis.call('RANDOMKEY')", "0"}} {
+			keys := c.Pipeline(slices.Repeat([][]string{command}, 200))
+			if n := countDistinct(keys); n < 90 { // a uniform choice gives about 127
+				t.Errorf("200 calls of %q returned %d of 201 keys, want at least 90", command, n)
+			}
+		}
+	})
+}
+
+func TestScans_HonorALargeCount(t *testing.T) {
+	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
+		const n = 12_000
+		fillSet(c, "set", strings.Repeat("k", 100), n, true)
+		for _, scan := range []string{"SCAN 0 MATCH k* COUNT 20000", "SSCAN set 0 COUNT 20000"} {
+			words := strings.Fields(scan)
+			script := append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, words...)
+			for _, reply := range c.Pipeline([][]string{words, script}) {
+				if page := resptest.Strings(reply); page[0] != "0" || len(page) != 1+n {
+					t.Errorf("%s returned %d keys and the cursor %s, want %d and 0", scan, len(page)-1, page[0], n)
+				}
+			}
+		}
+	})
+}
+
+func TestScans_ReturnShorterPagesAtTheOutputLimit(t *testing.T) {
+	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
+		const n = 1500
+		fillSet(c, "set", strings.Repeat("k", 2000), n, true)
+		c.Want("+OK", "CONFIG SET output-limit 1088KiB")
+		const source = `local at = #ARGV - 2
+		ARGV[at] = tostring(tonumber(ARGV[at]))
+		return redis.call(unpack(ARGV))`
+		for _, scan := range []string{"SCAN %s COUNT 20000", "SSCAN set %s COUNT 20000"} {
+			for name, wrap := range map[string]func([]string) [][]string{
+				"alone": func(args []string) [][]string { return [][]string{args} },
+				"script": func(args []string) [][]string {
+					return [][]string{append([]string{"EVAL", source, "0"}, args...)}
+				},
+				"transaction": func(args []string) [][]string {
+					return [][]string{{"MULTI"}, args, {"SREM", "set", "none"}, {"EXEC"}}
+				},
+			} {
+				var found []string
+				for cursor := "0"; found == nil || cursor != "0"; {
+					replies := c.Pipeline(wrap(strings.Fields(fmt.Sprintf(scan, cursor))))
+					reply := replies[len(replies)-1]
+					if name == "transaction" && reply[0] == '*' {
+						reply = resptest.Elements(reply)[0]
+					}
+					resptest.Check(t, reply, []any{resptest.Any, resptest.Any})
+					page := resptest.Strings(reply)
+					cursor = page[0]
+					found = append(found, page[1:]...)
+				}
+				found = slices.DeleteFunc(found, func(key string) bool { return key == "set" })
+				if len(found) != n || countDistinct(found) != n {
+					t.Errorf("%s, %s: found %d keys, want each of %d once", scan, name, len(found), n)
+				}
+			}
+		}
+	})
+}
