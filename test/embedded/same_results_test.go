@@ -14,7 +14,7 @@ import (
 )
 
 // onNodeAndCluster runs a test at a standalone node and at a cluster. The clock of a bubble stands still
-// meanwhile, so nothing can take its variety from the time.
+// during a batch of commands, so they cannot take their variety from the time.
 func onNodeAndCluster(t *testing.T, test func(*testing.T, *resptest.Client)) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -59,30 +59,28 @@ func TestScripts_EachSeeTheirOwnTime(t *testing.T) {
 func TestRandomCommands_MakeNewChoicesEachTime(t *testing.T) {
 	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
 		fillSet(c, "{d}cards", "card", 52, false)
+		const rounds = 10
 		deal := []string{"COPY", "{d}cards", "{d}deck", "REPLACE"}
-		pop := []string{"SPOP", "{d}deck", "8"}
-		const source = "return redis.call('SPOP', KEYS[1], 8)"
-		for _, commands := range [][][]string{
-			{deal, pop},
-			{deal, {"EVAL", source, "1", "{d}deck"}},
-			{deal, {"MULTI"}, pop, {"SET", "other", "1"}, {"EXEC"}},
-			{deal, {"MULTI"}, {"SRANDMEMBER", "{d}deck"}, {"SRANDMEMBER", "{d}deck"}, {"SRANDMEMBER", "{d}deck"},
-				{"SRANDMEMBER", "{d}deck"}, {"SRANDMEMBER", "{d}deck"}, {"SET", "{d}n", "1"}, {"EXEC"}},
-		} {
-			var hands []string
-			for range 10 {
-				replies := c.Pipeline(commands)
-				hand := replies[len(replies)-1]
-				hands = append(hands, hand)
-				for _, card := range resptest.Strings(hand) {
-					if popped := !strings.Contains(fmt.Sprint(commands), "SRAND"); popped && card != "OK" {
-						c.Want(0, "SISMEMBER {d}deck", card) // the log entry has made the same choice
-					}
+		pops := slices.Repeat([][]string{deal, {"SPOP", "{d}deck", "8"}}, rounds)
+		script := []string{"EVAL", "return redis.call('SPOP', KEYS[1], 8)", "1", "{d}deck"}
+		inTransaction := func(commands [][]string) []string {
+			replies := c.Pipeline(slices.Concat([][]string{{"MULTI"}}, commands, [][]string{{"EXEC"}}))
+			return resptest.Elements(replies[len(replies)-1])
+		}
+		for _, commands := range [][][]string{pops, slices.Repeat([][]string{deal, script}, rounds)} {
+			for _, run := range []func([][]string) []string{c.Pipeline, inTransaction} {
+				replies := run(commands)
+				if n := countDistinct(replies) - 1; n != rounds { // without the reply of COPY
+					t.Errorf("%q dealt %d different hands, want %d", commands[1], n, rounds)
+				}
+				for _, card := range resptest.Strings(replies[len(replies)-1]) {
+					c.Want(0, "SISMEMBER {d}deck", card) // the log entry has made the same choice
 				}
 			}
-			if n := countDistinct(hands); n != len(hands) {
-				t.Errorf("%q dealt %d different hands, want %d", commands, n, len(hands))
-			}
+		}
+		draws := slices.Repeat([][]string{{"SRANDMEMBER", "{d}cards"}}, rounds)
+		if replies := inTransaction(append(draws, []string{"SET", "{d}k", "v"})); countDistinct(replies) < 3 {
+			t.Errorf("SRANDMEMBER in a transaction with a write returned %q, want several cards", replies)
 		}
 	})
 }
