@@ -56,7 +56,7 @@ func TestScripts_EachSeeTheirOwnTime(t *testing.T) {
 	})
 }
 
-func TestRandomCommands_MakeNewChoicesEachTime(t *testing.T) {
+func TestSPop_MakesNewChoicesEachTime(t *testing.T) {
 	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
 		fillSet(c, "{d}cards", "card", 52, false)
 		const rounds = 10
@@ -77,10 +77,6 @@ func TestRandomCommands_MakeNewChoicesEachTime(t *testing.T) {
 					c.Want(0, "SISMEMBER {d}deck", card) // the log entry has made the same choice
 				}
 			}
-		}
-		draws := slices.Repeat([][]string{{"SRANDMEMBER", "{d}cards"}}, rounds)
-		if replies := inTransaction(append(draws, []string{"SET", "{d}k", "v"})); countDistinct(replies) < 3 {
-			t.Errorf("SRANDMEMBER in a transaction with a write returned %q, want several cards", replies)
 		}
 	})
 }

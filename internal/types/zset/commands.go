@@ -52,7 +52,7 @@ func sortedMembers() []*command.Spec {
 			Do:      func(c *command.Call) { rankMember(c, true) },
 		},
 		{
-			Name: "zrandmember", Flags: command.FlagReadOnly, UsesRandom: true,
+			Name: "zrandmember", Flags: command.FlagReadOnly,
 			Since: "6.2.0", Complexity: "O(N), N being the number of members returned",
 			Syntax: "key options:[count [WITHSCORES]]",
 			Summary: "Returns random members of a sorted set; " +
