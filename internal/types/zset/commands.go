@@ -66,6 +66,7 @@ func sortedMembers() []*command.Spec {
 			Summary: "Lists the members of a sorted set and their scores page by page.",
 			Tips:    "nondeterministic_output",
 			Do:      func(c *command.Call) { collection.Scan(c, store.KindSorted) },
+			Traits:  command.ReturnsPages,
 		},
 	}
 }
