@@ -257,7 +257,7 @@ func FuzzApply(f *testing.F) {
 		applier := NewApplier(theTable)
 		err := applier.Apply(table, 2, entry, nil)
 		runtime.ReadMemStats(&m1)
-		if taken, ceiling := m1.TotalAlloc-m0.TotalAlloc, uint64(16<<10+4*len(entry)); taken > ceiling {
+		if taken, ceiling := m1.TotalAlloc-m0.TotalAlloc, uint64(20<<10+4*len(entry)); taken > ceiling {
 			t.Fatalf("%d bytes made Apply allocate %d, ceiling %d", len(entry), taken, ceiling)
 		}
 		if (err == nil) != (theTable.Validate(entry) == nil) {

@@ -114,7 +114,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		proposedByAll *= int64(max(len(a.group.Replicas()), 1))
 	}
 	switch {
-	case l.Usage.UnderPressure(), l.awaitsExpiry(), farOver(l.Usage) && l.Evictor.CanEvict():
+	case l.Usage.UnderPressure(), l.awaitsExpiry(), l.awaitsPurge(g.Least), farOver(l.Usage) && l.Evictor.CanEvict():
 		return r, l.waitReason()
 	case l.awaitsIndexes(proposedByAll):
 		return r, errIndexing

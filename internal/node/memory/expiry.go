@@ -9,7 +9,8 @@ import (
 )
 
 // Expiry makes expired keys go first at the memory limit. While some may exist, no live key is evicted, and writes
-// wait instead of being refused. Package sweeper deletes the keys, and calls Reclaim for that.
+// wait instead of being refused. Package sweeper deletes the keys, and calls Reclaim for that. The same holds for
+// flushed keys that are not freed yet, but Limiter.Maintain frees those.
 type Expiry struct {
 	// Wanted receives when the sweeper should call Reclaim.
 	Wanted chan struct{}
@@ -20,8 +21,8 @@ type Expiry struct {
 	// pausedUntil ends the pause after a sweep that has not freed enough. Without a pause, a few keys that expire
 	// all the time would delay writes forever.
 	pausedUntil atomic.Pointer[time.Time]
-	// convergesAt is when the followers have probably deleted the same keys as the last successful sweep, and have
-	// reported their memory.
+	// convergesAt is when the followers have probably deleted the same keys as the last successful sweep or flush,
+	// and have reported their memory.
 	convergesAt atomic.Pointer[time.Time]
 }
 
@@ -38,6 +39,10 @@ func (x *Expiry) pending() bool { return x.usage.Over() && x.due() }
 // the sweeper.
 func (x *Expiry) due() bool {
 	limit := x.usage.Limit()
+	// Flushed keys no longer count as data, but the segments of the hash table shrink only when they are purged.
+	if limit >= MinLimit && x.usage.AwaitsPurge() {
+		return true
+	}
 	if limit < MinLimit || x.usage.Data() > Ceiling(x.usage) || x.partitions.IsStandby() {
 		return false
 	}
@@ -50,8 +55,19 @@ func (x *Expiry) due() bool {
 	return true
 }
 
-// outdatesFlags reports whether a follower may report a full memory only because of expired keys.
-func (x *Expiry) outdatesFlags() bool { return x.pending() || isAhead(x.convergesAt.Load()) }
+// outdatesFlags reports whether a follower may report a full memory only because of expired or flushed keys.
+func (x *Expiry) outdatesFlags() bool {
+	x.noteFlushes()
+	return x.pending() || isAhead(x.convergesAt.Load())
+}
+
+// noteFlushes gives the followers time to report their memory after a large flush. Small flushes do not count,
+// because a series of them would delay eviction for the followers forever.
+func (x *Expiry) noteFlushes() {
+	if x.usage.TakeFlushedBytes() > Slack(x.usage.Limit()) {
+		x.convergesAt.Store(new(time.Now().Add(flagsDelay)))
+	}
+}
 
 // Reclaim calls sweep if expired keys may keep the data above the limit. sweep returns whether it has brought
 // the data below the limit. If not, the sweeper pauses for three times as long as it has worked.

@@ -160,12 +160,21 @@ func (l *Limiter) Admit(growth command.Growth) error {
 		return nil
 	case l.awaitsIndexes(0):
 		return errIndexing
-	case l.UnderPressure():
+	case l.UnderPressure(), l.awaitsPurge(growth.Least):
 		return l.waitReason()
 	case !l.fits(growth.Least):
 		return ErrLimit
 	}
 	return nil
+}
+
+// awaitsPurge reports whether a large write must wait for the memory of flushed keys, because fits could reject it.
+func (l *Limiter) awaitsPurge(bytes int64) bool {
+	if bytes <= Slack(l.Usage.Limit()) {
+		return false
+	}
+	mayNotFit := bytes > l.Usage.Budget().Room() || l.Usage.Data()+bytes > Ceiling(l.Usage)
+	return mayNotFit && l.Usage.AwaitsPurge()
 }
 
 // fits reports whether writes may add the given number of bytes together, and counts the refusal. With eviction, they
@@ -274,6 +283,7 @@ func (l *Limiter) Maintain(ctx context.Context) {
 			return
 		case <-l.Usage.Due():
 		case <-ticks:
+			l.Expiry.noteFlushes()
 			shortTicks++
 			if budget.Level() < footprint.Short {
 				shortTicks = 0

@@ -110,7 +110,8 @@ func (t *Table) Compact() {
 	}
 }
 
-// FreeGarbage frees all deleted trees, and unmaps all memory that Clear has left. Sweep does that in steps.
+// FreeGarbage frees all flushed entries and deleted trees, and unmaps all memory that Clear has left. Sweep does that
+// in steps.
 func (t *Table) FreeGarbage() {
 	for more := true; more; {
 		t.sweepMu.Lock()
@@ -121,6 +122,7 @@ func (t *Table) FreeGarbage() {
 
 // freeSomeGarbage is one step of FreeGarbage. It reports whether there may be more. The caller holds sweepMu.
 func (t *Table) freeSomeGarbage() bool {
+	moreFlushed := t.purgeSome()
 	moreRetired := t.emptyRetired()
 	moreMapped := t.unmapQueued(unmapChunks)
 	left := sweepNodes
@@ -129,7 +131,7 @@ func (t *Table) freeSomeGarbage() bool {
 			scheduler.Yield() // to requests that wait for this processor
 		}
 	})
-	return moreRetired || moreMapped || left <= 0
+	return moreFlushed || moreRetired || moreMapped || left <= 0
 }
 
 // fragmented reports whether enough is free within spans to move blocks.

@@ -200,7 +200,7 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 		now := t.mem.generation.Load()
 		d.eachInBuckets(g, first, end, func(ref uint32) bool {
 			b := d.block(ref)
-			if expiring && b.expireAt() == 0 {
+			if (expiring && b.expireAt() == 0) || d.flushes.hides(g, b.key()) {
 				return true
 			}
 			d.entry(b, &e)

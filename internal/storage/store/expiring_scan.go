@@ -96,6 +96,9 @@ func (f *fieldSearch) inSegment(d *shard, g segment, logTime int64) (earliest in
 		if b.kind() != KindHash || isDue(b.expireAt(), logTime) || database.IsStaging(b.key()) {
 			return true
 		}
+		if d.flushes.hides(g, b.key()) {
+			return true
+		}
 		d.entry(b, &e)
 		at := e.firstFieldExpiry()
 		earliest = earlier(earliest, at)

@@ -185,7 +185,38 @@ func (m *tableModel) clearDatabase(t *rapid.T) {
 	for key := range m.want {
 		if of, _ := database.Split([]byte(key)); of == db {
 			m.gone(key)
+			m.locked([]byte(key), func(s *Stripe, h uint64) {
+				if s.shard.blockOf(h, []byte(key)).p != nil {
+					t.Fatalf("found %q after the flush of its database", key)
+				}
+			})
 		}
+	}
+}
+
+// purge frees the flushed entries of a few segments, so that other actions meet half-purged tables.
+func (m *tableModel) purge(t *rapid.T) {
+	cell := rapid.Uint64Range(0, cells-1).Draw(t, "cell")
+	for range rapid.IntRange(1, 4).Draw(t, "segments") {
+		s := m.t.Stripe(cell << hashRest)
+		s.Lock()
+		s.purgeAt(&cell)
+		s.Unlock()
+		cell %= cells
+	}
+}
+
+// sample checks that eviction is offered exactly the keys of the model.
+func (m *tableModel) sample(t *rapid.T) {
+	seen := 0
+	m.t.Sample(Window{}.Next(1), false, func(c *Candidate) {
+		if _, ok := m.want[string(c.Key)]; !ok {
+			t.Fatalf("Sample offered %q, which is absent", c.Key)
+		}
+		seen++
+	})
+	if seen != len(m.want) {
+		t.Fatalf("Sample offered %d keys, want %d", seen, len(m.want))
 	}
 }
 
@@ -377,14 +408,14 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
 			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "view": m.view, "view next": m.viewNext, "view on": m.viewNext,
-			"view close": m.viewClose, "": m.checkAll,
+			"view close": m.viewClose, "purge": m.purge, "sample": m.sample, "": m.checkAll,
 		})
 		for _, i := range m.views {
 			i.img.Close()
 		}
 		m.t.Close()
-		if used := m.mem.Used(); used != 0 {
-			t.Fatalf("%d bytes booked after Close", used)
+		if used := m.mem.Used(); used != 0 || m.mem.Data() != 0 || m.mem.AwaitsPurge() {
+			t.Fatalf("%d bytes booked after Close, %d of data; a purge is pending: %t", used, m.mem.Data(), m.mem.AwaitsPurge())
 		}
 	})
 }

@@ -22,8 +22,8 @@ func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 // Filter restricts a scan to one database.
 type Filter struct {
 	Database int // or database.All
-	// Skipped grows by the work that was spent on other databases: 1 for each of their entries
-	// and ranges, and for each segment or stripe that is not read. Callers limit their work with it.
+	// Skipped grows by the work that was spent on other databases and on flushed keys: 1 for each of their
+	// entries and ranges, and for each segment or stripe that is not read. Callers limit their work with it.
 	Skipped int
 }
 
@@ -102,11 +102,12 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		}
 	}
 	g, at, ok := s.segmentAt(cell)
-	switch {
-	case !ok || g.header().count == 0:
+	if !ok || g.header().count == 0 {
 		left.ranges--
 		return at.end()
-	case g.header().databases&wanted == 0:
+	}
+	wanted &^= s.flushes.in(g)
+	if g.header().databases&wanted == 0 {
 		f.Skipped++
 		return at.end()
 	}
@@ -142,7 +143,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 					continue
 				}
 			}
-			if hasUnwanted && databaseBit(s.block(ref).key()) != wanted {
+			if hasUnwanted && databaseBit(s.block(ref).key())&wanted == 0 {
 				f.Skipped++
 				continue
 			}

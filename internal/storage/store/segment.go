@@ -13,6 +13,7 @@ func (s *shard) newSegment() segment {
 	ref, p := s.newPage()
 	g := segment{p}
 	g.header().ref = ref
+	g.header().purgedAt = s.lastFlush
 	s.book(pageSize)
 	return g
 }
@@ -200,6 +201,7 @@ func (s *shard) rebuild(old *whole, at segmentPosition) {
 	}
 	g := s.newSegment()
 	g.header().fieldsDue = old.g.header().fieldsDue
+	g.header().purgedAt = old.g.header().purgedAt
 	end := at.end()
 	if s.eachRef(old.g, func(ref uint32) bool {
 		h := s.hashOf(ref)
@@ -270,8 +272,12 @@ func (s *shard) merge(cell uint64) {
 	}
 }
 
-// join makes one segment of two halves. The second half may be missing.
+// join makes one segment of two halves. The second half may be missing. It returns false if the entries do not fit,
+// or if some of them may be flushed: the new segment would make those visible again.
 func (s *shard) join(g, other segment, up segmentPosition) bool {
+	if s.flushes.in(g) != 0 || (other.p != nil && s.flushes.in(other) != 0) {
+		return false
+	}
 	joined := s.newSegment()
 	move := func(ref uint32) bool {
 		joined.header().databases |= databaseBit(s.block(ref).key())

@@ -23,6 +23,7 @@ type shard struct {
 	hash       func(key []byte) uint64 // see Options.Hash
 	layout     *layout                 // after SWAPDB; nil: keys lie under their own names
 	translated []byte                  // see own
+	flushes    *flushNumbers           // nil unless there are flushed entries; see flush.go
 	heap
 	nodes *nodeHeap // of large collections; the stripes of a table share it
 	far   []farHeap // of other tables
@@ -37,11 +38,10 @@ type shard struct {
 	loading   bool // Stripe.Load is running
 
 	atDepth    [cellBits + 1]uint32 // segments by depth
-	count      int
+	count      int                  // entries; like expiring and kinds, it includes flushed ones
 	expiring   int
 	fieldsDue  int64             // the earliest segmentHeader.fieldsDue, except while ExpiredFields is in this shard
 	kinds      [kindMask + 1]int // entries by kind
-	others     [prefixes]Count   // entries of the databases above 0, and staging keys
 	bytes      int64             // in use
 	unreported int64             // part of bytes that is not yet added to mem
 	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only views keep.
@@ -53,6 +53,10 @@ type shard struct {
 	shrunk          bool   // entries were deleted: segments may be worth merging
 	moves           uint32 // changes when entries may have moved, while the stripe is locked; see Collection.touch
 	found           block  // of the last collection that Find has returned; see Collection.inPlace
+
+	tallies   [prefixes]tally
+	flushed   tally  // the entries that wait to be purged. Memory.Data does not include them
+	lastFlush uint64 // the number of the latest flush
 }
 
 // shape is the size of segments. It is fixed in production, and tiny in tests that need many splits.
@@ -104,6 +108,9 @@ func (s *shard) addData(n int64) {
 	}
 }
 
+// data returns the shard's part of Memory.Data.
+func (s *shard) data() int64 { return s.bytes + s.extra }
+
 // clearData removes the whole shard from Memory.Data.
 func (s *shard) clearData() {
 	s.addData(s.unreported - s.bytes + s.unreportedExtra - s.extra)
@@ -151,7 +158,7 @@ type found struct {
 	ref        uint32
 }
 
-// find looks up a key. If the key is absent but has a segment, g, at.shift and range are set. touch sets
+// find looks up a key. If the key is absent or flushed but has a segment, g, at.shift and range are set. touch sets
 // at.start.
 func (s *shard) find(h uint64, key []byte) (f found, ok bool) {
 	ok = s.locate(h, key, &f)
@@ -173,12 +180,10 @@ func (s *shard) locate(h uint64, key []byte, f *found) bool {
 	b := f.g.bucket(f.rangeIndex)
 	if s.findIn(b, tag, key, f) {
 		f.bucket = f.rangeIndex
-		return true
-	}
-	if b.meta&(nextMask|stashMask) == 0 {
+	} else if b.meta&(nextMask|stashMask) == 0 || !s.findInOverflow(b, tag, key, f) {
 		return false
 	}
-	return s.findInOverflow(b, tag, key, f)
+	return s.flushes == nil || !s.flushes.hides(f.g, key)
 }
 
 // findInOverflow searches outside the range's own bucket.
@@ -279,6 +284,20 @@ func (s *shard) refsOfRange(g segment, at segmentPosition, rangeIndex int, dst *
 		}
 	}
 	return n
+}
+
+// eachFound calls remove with the position of each entry of a segment for which match returns true.
+func (s *shard) eachFound(g segment, at segmentPosition, match func(ref uint32) bool, remove func(f *found)) {
+	f := found{g: g, at: at}
+	for f.bucket = range s.ranges + s.stash {
+		s.fetch(g, f.bucket+fetchAhead)
+		for f.slot, f.ref = range g.bucket(f.bucket).refs {
+			if f.ref != 0 && match(f.ref) {
+				f.rangeIndex = rangeOf(cellOf(s.hashOf(f.ref)), at.shift, s.ranges)
+				remove(&f)
+			}
+		}
+	}
 }
 
 // maxRangeEntries is the maximum number of entries of a range: its bucket, plus two counters of 4 bits.

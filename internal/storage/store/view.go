@@ -45,16 +45,17 @@ type TableView struct {
 // stripeView is the part of a view that belongs to one stripe. Guarded by the stripe's lock, except for fields
 // that never change.
 type stripeView struct {
-	view   *TableView
-	stripe *Stripe
-	shard  *shard
-	bit    uint64
-	number uint32  // number of this view among those of the stripe
-	layout *layout // of the view's moment
-	pos    uint64  // first cell that the walk has not visited
-	end    uint64
-	queue  []saved
-	spare  saved
+	view    *TableView
+	stripe  *Stripe
+	shard   *shard
+	bit     uint64
+	number  uint32        // number of this view among those of the stripe
+	layout  *layout       // of the view's moment
+	flushes *flushNumbers // of the view's moment
+	pos     uint64        // first cell that the walk has not visited
+	end     uint64
+	queue   []saved
+	spare   saved
 }
 
 // saved is a buffer of entries outside the Go heap. Each entry is a length followed by the start of a
@@ -88,16 +89,17 @@ func (t *Table) NewView() *TableView {
 		s := &t.stripes[n]
 		v := &i.views[n]
 		*v = stripeView{
-			view:   i,
-			stripe: s,
-			shard:  s.shard,
-			bit:    1 << n,
-			number: t.lastView,
-			layout: s.shard.layout,
+			view:    i,
+			stripe:  s,
+			shard:   s.shard,
+			bit:     1 << n,
+			number:  t.lastView,
+			layout:  s.shard.layout,
+			flushes: s.shard.flushes,
 		}
 		v.pos, v.end = s.shard.stripeRange(n)
 		s.shard.holds++
-		i.len += s.shard.count
+		i.len += s.shard.liveEntries()
 		s.views = append(s.views, v)
 		s.newest = t.lastView
 	}
@@ -291,7 +293,9 @@ func (s *Stripe) save(g segment, at segmentPosition, rangeIndex int) {
 func (v *stripeView) take(g segment, at segmentPosition, rangeIndex int) (bytes int) {
 	var refs [maxRangeEntries]uint32
 	for _, ref := range refs[:v.shard.refsOfRange(g, at, rangeIndex, &refs)] {
-		bytes += v.put(ref)
+		if !v.flushes.hides(g, v.shard.block(ref).key()) {
+			bytes += v.put(ref)
+		}
 	}
 	return bytes
 }

@@ -92,9 +92,26 @@ func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	}
 }
 
+// noMovedKeys is an observer that must not get events for moved keys, because the child reports their expiry.
+type noMovedKeys struct {
+	store.Observer
+	t *testing.T
+}
+
+func (noMovedKeys) Swapped() {}
+
+func (o noMovedKeys) KeyChanged(c *store.Change) {
+	if ring.Slot(c.Key) >= ring.Slots/2 {
+		o.t.Errorf("the parent emitted %s for the moved key %q", c.Event, c.Key)
+	}
+}
+
 func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	var p Parent
-	table := store.New(store.Options{})
+	var observation store.Observation
+	observation.Begin(noMovedKeys{t: t})
+	observation.Interest(1)
+	table := store.New(store.Options{Observation: &observation})
 	child := store.New(store.Options{})
 	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
 	g.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))

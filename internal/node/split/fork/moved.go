@@ -62,13 +62,12 @@ func (p *Parent) changeCount(g store.Generation, by store.Count) {
 func (p *Parent) Sweep(
 	t *store.Table, moved func(key []byte) bool, limit store.SweepLimit, now int64, batch int,
 ) store.SweepResult {
-	watched := limit.Keep
-	limit.Keep = func(key []byte) bool {
+	limit.Moved = func(key []byte) bool {
 		if !moved(key) {
-			return watched != nil && watched(key)
+			return false
 		}
 		p.changeCount(t.GenerationLocked(key), store.Count{Entries: -1, Expiring: -1})
-		return false
+		return true
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

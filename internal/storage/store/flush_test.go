@@ -1,0 +1,87 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+)
+
+// fillDatabase writes n keys with the numbers from first on.
+func fillDatabase(table *Table, db, first, n int) {
+	for i := range n {
+		put(table, string(database.AppendKey(nil, db, counterKey(first+i))), pattern(100), Meta{})
+	}
+}
+
+func flushDatabase(table *Table, db int) {
+	table.LockAll()
+	defer table.UnlockAll()
+	table.ClearDatabaseLocked(db)
+}
+
+func TestClearDatabase_LowersDataImmediatelyAndFreesMemoryLater(t *testing.T) {
+	table, mem := newTable(t, Options{})
+	fillDatabase(table, 1, 0, 5000)
+	fillDatabase(table, 0, 0, 20_000)
+	putList(table, "list", 5000)
+	before := table.Stats()
+	flushDatabase(table, 0)
+	mustCheck(t, table)
+	if got := table.Stats(); got.Bytes != before.Bytes || got.Data > before.Data/3 || got.Kinds[KindList] != 0 {
+		t.Errorf("the flush changed %+v to %+v, want the same bytes in use, but less data and no list", before, got)
+	}
+
+	// A view that begins now must not receive copies of the other keys because of the purge.
+	view := table.NewView()
+	defer view.Close()
+	if !mem.AwaitsPurge() {
+		t.Fatal("AwaitsPurge = false after a flush")
+	}
+	table.FreeGarbage()
+	mustCheck(t, table)
+	if got := table.Stats(); mem.AwaitsPurge() || got.Bytes != got.Data || mem.saved.Load() != 0 {
+		t.Errorf("after the purge: %+v, and %d bytes in the view; want no garbage", got, mem.saved.Load())
+	}
+}
+
+func TestClearDatabase_RepeatedFlushesNeedBoundedMemoryWithoutSweep(t *testing.T) {
+	table, _ := newTable(t, Options{})
+	fillDatabase(table, 0, 0, 5000)
+	before := table.Bytes()
+	for round := range 200 {
+		fillDatabase(table, 1, 500*round, 500)
+		flushDatabase(table, 1)
+	}
+	if got := table.Bytes(); got > 2*before {
+		t.Errorf("the table has grown from %d to %d bytes, want at most twice the size", before, got)
+	}
+}
+
+func TestUndo_DoesNotRestoreThePurgedValueOfAKey(t *testing.T) {
+	table, _ := newTable(t, Options{})
+	fillDatabase(table, 1, 0, 100)
+	putList(table, "list", 5000)
+	flushDatabase(table, 0)
+	withKey(table, "list", func(s *Stripe, h uint64, key []byte) {
+		var u Undo
+		u.Save(s, h, key)
+		s.Put(h, key, nil, Meta{})
+		u.Restore()
+	})
+	table.FreeGarbage()
+	if got := table.Stats(); got.Entries != 100 || got.Bytes != got.Data {
+		t.Errorf("after the rollback: %+v, want 100 entries and no leaked nodes", got)
+	}
+}
+
+func TestClearDatabase_KeysStayFlushedWhenTheirSegmentSplits(t *testing.T) {
+	table, _ := newTable(t, Options{shape: tiny()}) // these segments split without a purge
+	fillDatabase(table, 0, 0, 100)
+	fillDatabase(table, 1, 0, 100)
+	flushDatabase(table, 0)
+	fillDatabase(table, 1, 100, 1000)
+	mustCheck(t, table)
+	if _, found := get(table, string(counterKey(0))); found {
+		t.Error("a flushed key is visible again")
+	}
+}
