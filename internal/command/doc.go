@@ -103,12 +103,12 @@
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //	20 transaction  no key; must be the only op of its entry. Length uvarint, a message of package txn
-//	21 flushed      no key; a bit for each database, i64: the entry deletes for a flush, which the change log lists
+//	21 flushed      no key; a bit for each database, i64: a script or transaction has flushed these databases
 //	22 timeline     no key; must be the only op of its entry. The id of a new timeline, i64
 //	23 verify       no key; must be the only op of its entry. The replicas hash their data at this index
 //	24 atomic       no key; must be the last op of an entry with limits. If a limit rejects any op, none is executed
 //
-// In the body of a txn.Prepare, flush and swap may follow a time among other ops (transaction.go).
+// After a time, flush and swap may also come among other ops. Scripts, transactions and standbys use that.
 //
 // # Left out
 //

@@ -26,7 +26,13 @@ const (
 	// FixBitOffsets reports a bit offset that is valid in Redis, but beyond max-value-bytes, as that
 	// limit, so that it aborts a transaction. GETBIT returns 0 there. Before, the offset was invalid.
 	FixBitOffsets = Fix(clusterversion.V4)
+	// FixFlushInScripts logs a flush in a script or transaction as a flush op, which watches report as a flush. Before,
+	// such a flush deleted key by key, and a flush among other ops dropped the changes of all watches.
+	FixFlushInScripts = Fix(clusterversion.V4)
 )
+
+// In reports whether the entries of a cluster version have the fix.
+func (f Fix) In(v clusterversion.Version) bool { return clusterversion.Version(f) <= v }
 
 // Enforces is Fixed for a fix that only adds a limit. A command that passes the limit has the same effect in all
 // versions, so the change log can still record the command.

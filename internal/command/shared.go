@@ -40,7 +40,7 @@ func Members(entry []byte) iter.Seq[[]byte] {
 // LockMembers is Lock for a shared entry. It also does SetLocked, and leaves the checks to Apply.
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
 	// ChangedAllKeys must not report an earlier entry if no member is applied
-	a.flushed = false
+	a.flushed = 0
 	a.swapped = false
 	a.plain = true
 	for member := range Members(entry) {

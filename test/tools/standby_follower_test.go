@@ -103,6 +103,7 @@ func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
 			for _, lines := range []string{
 				"MSET {a}1 1 b 2 c 3,SELECT 2,MSET b 4 d 5,MOVE d 3,RENAME b {a}2,SWAPDB 0 2,APPEND b x,COPY c e DB 7",
 				"SET f 6,FLUSHDB,SET g 7",
+				"MULTI,RPUSH l 1,COPY l l DB 7,SET i 1,FLUSHDB,RPUSH l 2,RPUSH {l}2 3,RPOPLPUSH l {l}2,SET f 1 EX 900,EXEC",
 				"FLUSHALL,SET h 8",
 			} {
 				for line := range strings.SplitSeq(lines, ",") {

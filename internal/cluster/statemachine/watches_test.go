@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -138,6 +139,14 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 			case 4:
 				n := rapid.IntRange(2, 4).Draw(t, "ops")
 				entry := command.Begin(nil)
+				if rapid.Bool().Draw(t, "flushes") { // as a script does
+					command.SetVersion(entry, clusterversion.V4)
+					entry = random(command.AppendTime(entry, now))
+					entry = random(command.AppendFlush(entry, rapid.IntRange(database.All, 0).Draw(t, "database")))
+					command.SetCount(entry, 4)
+					apply(entry)
+					continue
+				}
 				for range n {
 					entry = random(entry)
 				}

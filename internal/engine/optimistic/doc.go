@@ -44,8 +44,8 @@
 //
 //   - A job changes nothing before its commit. So it can be ended, postponed or repeated at any time.
 //   - If a limit rejects a command of a script or transaction, or its reply, the whole job is aborted.
-//   - A commit checks every key that its jobs have used. Only progress depends on reservations, except for
-//     jobs that list keys.
+//   - A commit checks every key that its jobs have used, unless they had flushed its database before. Only
+//     progress depends on reservations, except for jobs that list keys.
 //   - A batch takes effect only if all batches that were in flight before it have.
 //   - All memory of a job is charged before it is allocated (workspace_memory.go).
 //

@@ -13,9 +13,9 @@ import (
 type localSource struct{ *batch }
 
 // executeUndeclared implements source. RANDOMKEY may return any key that other clients see, so it needs no
-// reservation.
+// reservation. After a flush, the job has one anyway, and must not see the flushed keys.
 func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
-	if cmd.Spec.Tag != command.TagRandomKey {
+	if cmd.Spec.Tag != command.TagRandomKey || s.flushed != 0 {
 		return s.copySet.executeUndeclared(w, cmd)
 	}
 	return s.ws.list(w, cmd, s.runner.NewListing(false, false))

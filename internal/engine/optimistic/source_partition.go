@@ -138,10 +138,10 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 // executeUndeclared implements source.
 func (s *partitionSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
 	switch {
-	case cmd.Spec.Kind == command.KindWrite:
-		return s.writeWithPatterns(w, cmd, true)
 	case cmd.Spec.Tag == command.TagRandomKey && s.runner.Slots.Load().Len() > 1:
 		return s.needsCoordinator()
+	case cmd.Spec.Tag == command.TagFlushDB, cmd.Spec.Tag == command.TagFlushAll:
+		return s.needsCoordinator() // only two-phase commit notices a split that moves keys away from the flush
 	}
 	return s.localSource.executeUndeclared(w, cmd)
 }

@@ -50,6 +50,7 @@ func setExpiry(c *command.Call, h *store.Collection, field []byte, at int64) (re
 		return h.Delete(field)
 	}
 	h.SetExpiry(field, at)
+	c.ForceEvent(c.Args[1]) // the field may have had this expiry already
 	return false
 }
 

@@ -82,6 +82,7 @@ func moveBatch(c *command.Call, options [][]byte) {
 	for _, value := range values {
 		to.push(destination, value)
 	}
+	orderMoveEvents(c, from, to)
 	if c.RecordsSteps() {
 		c.RecordRemoval(from.popCommand(), c.Args[1], int64(n))
 		c.RecordCommand(c.Args[2], append([][]byte{[]byte(to.pushCommand()), c.Args[2]}, values...))

@@ -1,6 +1,7 @@
 package list
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -143,6 +144,7 @@ func moveElement(c *command.Call, from, to listEnd) {
 	value := append(small[:0], s.At(i).Value...) // the change of the lists may overwrite it
 	s.Cut(i, end)
 	to.push(d, value)
+	orderMoveEvents(c, from, to)
 	c.RecordRemoval(from.popCommand(), source, 1)
 	c.RecordStep(to.pushCommand(), destination, value)
 	c.W.Bulk(value)
@@ -169,6 +171,15 @@ func moveEvent(args [][]byte, _ *command.KeyList, place int) string {
 		return endAt(args[3]).popCommand()
 	}
 	return endAt(args[4]).pushCommand()
+}
+
+// orderMoveEvents makes a move report its push before its pop, as in Redis. A rotation reports both for one key.
+func orderMoveEvents(c *command.Call, from, to listEnd) {
+	if key := c.Args[1]; bytes.Equal(key, c.Args[2]) {
+		c.SetEvent(key, to.pushCommand())
+		c.AddEvent(key, from.popCommand())
+	}
+	c.ReverseEvents()
 }
 
 // multiPopEvent is Spec.EventOf for LMPOP and BLMPOP, in which the end follows the keys.

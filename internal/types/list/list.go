@@ -84,6 +84,7 @@ func doLTrim(c *command.Call) {
 	if list == nil {
 		return
 	}
+	c.ForceEvent(c.Args[1])
 	list.Cut(to, list.Len())
 	list.Cut(0, from)
 	c.W.OK()

@@ -85,6 +85,7 @@ func doSetRange(c *command.Call) {
 	case c.MayExtend(old, offset+int64(len(part))):
 		length := max(int64(old.Len()), offset+int64(len(part)))
 		c.WriteAt(c.Args[1], int(offset), part)
+		c.NotifyWritten(c.Args[1], true)
 		c.W.Int(length)
 	}
 }
@@ -118,6 +119,7 @@ func doMSetNX(c *command.Call) {
 		}
 	}
 	for i := 1; i < len(c.Args); i += 2 {
+		c.NotifyOverwrite(c.Args[i], 0) // a key may be named twice
 		c.Put(c.Args[i], c.Args[i+1], 0)
 	}
 	c.W.Int(1)

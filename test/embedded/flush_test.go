@@ -1,0 +1,125 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// onEachTopology runs a test on a standalone node and on three nodes, each with one and with four partitions. addrs
+// has every node, and then a router.
+func onEachTopology(t *testing.T, test func(t *testing.T, addrs []string)) {
+	for _, size := range [][2]int{{1, 1}, {1, 4}, {3, 1}, {3, 4}} {
+		t.Run(fmt.Sprintf("%d nodes, %d partitions", size[0], size[1]), func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				divide := func(c *vegadb.Config) { c.Partitions = size[1] }
+				var addrs []string
+				if size[0] == 1 {
+					addrs = []string{vegadbtest.Start(t, divide).Addr()}
+				} else {
+					addrs = vegadbtest.StartCluster(t, size[0], divide).Addrs()
+				}
+				test(t, append(addrs, inprocess.StartRouter(t, addrs).Addr()))
+			})
+		})
+	}
+}
+
+// listen subscribes to the keyspace events of some classes. The result returns the events of each key so far.
+func listen(t *testing.T, addr, classes string) (events func() map[string]string) {
+	c := resptest.Dial(t, addr, "CONFIG SET notify-keyspace-events K"+classes, "PSUBSCRIBE __keyspace@*")
+	time.Sleep(time.Second) // until a router polls the leaders
+	return func() map[string]string {
+		time.Sleep(3 * time.Second) // several rounds of the sweeper, which could emit duplicates
+		c.Send("PING")
+		all := map[string]string{}
+		for m := resptest.Strings(c.Receive()); m[0] == "pmessage"; m = resptest.Strings(c.Receive()) {
+			_, key, _ := strings.Cut(m[2], "__:")
+			all[key] = strings.TrimSpace(all[key] + " " + m[3])
+		}
+		return all
+	}
+}
+
+func TestKeyspaceEvents_AKeyExpiresExactlyOnceWhoeverFindsIt(t *testing.T) {
+	const script = "EVAL %q 1 KEY"
+	writes := map[string]string{ // the events that follow "expired"
+		"GET KEY": "", "DEL KEY": "", "EXPIRE KEY 100": "", "SET KEY v XX": "", "LPUSHX KEY v": "", "SET KEY v PXAT 1": "",
+		"SET KEY v": " set", "SET KEY v NX": " set", "INCR KEY": " incrby", "SETBIT KEY 1 1": " setbit",
+		"RPUSH KEY v": " rpush", "SUNIONSTORE KEY {k}absent": "", "MSETNX KEY v {k}source v": "", "COPY {k}source KEY": " copy_to",
+		"SORT {k}list BY {k}w* STORE KEY":                                               " sortstore",
+		"MULTI; DEL KEY; SADD KEY v; EXEC":                                              " sadd",
+		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1)"):                             " set",
+		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1) redis.call('RANDOMKEY')"):     " set", // undone, then a job
+		fmt.Sprintf(script, "redis.call('RANDOMKEY') return redis.call('DEL',KEYS[1])"): "",
+	}
+	onEachTopology(t, func(t *testing.T, addrs []string) {
+		c := resptest.Dial(t, addrs[0], "SET {k}source v", "RPUSH {k}list 1")
+		var listeners []func() map[string]string
+		for _, addr := range addrs {
+			listeners = append(listeners, listen(t, addr, "A"))
+		}
+		want := map[string]string{}
+		for _, write := range slices.Sorted(maps.Keys(writes)) {
+			key := fmt.Sprint("{k}", len(want))
+			want[key] = "set expire expired" + writes[write]
+			c.Want("+OK", "SET", key, "old", "PX", 5)
+			time.Sleep(6 * time.Millisecond)
+			c.DoAll(strings.Split(strings.ReplaceAll(write, " KEY", " "+key), "; ")...)
+		}
+		for i, events := range listeners {
+			if got := events(); fmt.Sprint(got) != fmt.Sprint(want) {
+				t.Errorf("listener %d received\n%v, want\n%v", i, got, want)
+			}
+		}
+	})
+}
+
+func TestFlushDB_InATransactionHidesTheOldKeysAndCausesNoEvents(t *testing.T) {
+	onEachTopology(t, func(t *testing.T, addrs []string) {
+		c := resptest.Dial(t, addrs[len(addrs)-1], "SET other 1", "SELECT 1", "MSET a 1 b 1 c 1", "SET d 1 PX 2000")
+		c.Want(100_001, "SETRANGE large 100000 x")
+		events := listen(t, addrs[0], "gx")
+		watcher := resptest.Dial(t, addrs[0], "SELECT 1", "WATCH c")
+		replies := c.DoAll("MULTI", "INCR a", "STRLEN large", "FLUSHDB ASYNC", "DBSIZE", "RANDOMKEY", "EXISTS a b large",
+			"INCR a", "KEYS *", "APPEND b x", "DBSIZE", "EXEC")
+		if got, want := resptest.Words(replies), "2 100001 OK 0 nil 0 1 a 1 2"; !strings.HasSuffix(got, "QUEUED "+want) {
+			t.Errorf("EXEC = %s, want %s", got, want)
+		}
+		resptest.Check(t, watcher.DoAll("MULTI", "EXEC"), "+OK", resptest.NilArray)
+		c.WantWords("1 x nil nil", "MGET a b c large")
+		c.Want(2, "DBSIZE")
+		resptest.Dial(t, addrs[0]).Want("1", "GET other")
+		if got := events(); len(got) > 0 {
+			t.Errorf("the flush caused the events %v, want none", got)
+		}
+	})
+}
+
+func TestFlushDB_FreesItsMemoryForTheNextWrites(t *testing.T) {
+	value := strings.Repeat("x", 64<<10)
+	onEachTopology(t, func(t *testing.T, addrs []string) {
+		c := resptest.Dial(t, addrs[0], "CONFIG SET maxmemory 16mb", "SET other 1", "SELECT 1")
+		fits := 0
+		for ; c.Do("SET", fits, value) == "+OK\r\n"; fits++ {
+		}
+		time.Sleep(time.Second) // until all nodes have reported that they are full
+		c.Want("+OK", "FLUSHDB ASYNC")
+		c.Want("+OK", "SELECT 2")
+		for i := range fits * 3 / 4 {
+			c.Want("+OK", "SET", i, value)
+		}
+	})
+}
