@@ -90,6 +90,7 @@ type comparison struct {
 	allowed     []allowance
 	seen        map[string]bool
 	missing     map[string][]string // commands, by server
+	listeners   []*resptest.Client  // if set, keyspace events are compared instead of replies: see events_test.go
 }
 
 // An allowance is a line of testdata/differences.txt.
@@ -224,6 +225,9 @@ func (c *comparison) run(version int, steps []step) *difference {
 	reset := [][]string{{"DISCARD"}, {"UNWATCH"}, {"SELECT", "0"}, {"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}}
 	redis.Pipeline(reset)
 	vega.Pipeline(reset)
+	if c.listeners != nil {
+		return c.compareEvents(redis, vega, steps)
+	}
 	if d := c.compare(redis, vega, steps, same); d != nil {
 		if d.redis.kind == lost || d.vega.kind == lost {
 			c.connect(version)

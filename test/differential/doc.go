@@ -6,6 +6,9 @@
 //	make test-redis NODES=5               at a client port of five nodes with 12 partitions
 //	make test-redis RUN=Pipelines_        long pipelines, on one and three nodes with 1 and 12 partitions
 //
+// TestEvents_ compares the keyspace events of the same sequences instead of their replies. It uses one partition, because
+// commands across partitions have other events.
+//
 // A difference is reported once, with the shortest sequence of commands that shows it.
 //
 // # The table of commands

@@ -1,0 +1,109 @@
+//go:build redis
+
+package differential
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// asJob executes a command in a script that cannot run in place, because it uses RANDOMKEY.
+const asJob = "redis.call('RANDOMKEY') return redis.pcall(unpack(ARGV))"
+
+// fillLarge gives one key of each type a value that is stored as a tree or as a long blob.
+const fillLarge = `for i = 1, 130 do
+	redis.call('HSET', 'h1', i, i) redis.call('RPUSH', 'l1', i) redis.call('SADD', 'e1', i) redis.call('ZADD', 'z1', i, i)
+end redis.call('SETRANGE', 's1', 40000, 'x')`
+
+// The generated sequences contain plain commands, transactions, and scripts that a standalone node runs in place.
+// Some of them also get large values, or run as jobs. In the cluster, the first seed chooses the client's node.
+func TestEvents_AreThoseOfRedisOnEveryPath(t *testing.T) {
+	first := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
+	g := readGrammar(t)
+	onePartition := func(c *vegadb.Config) { c.Partitions = 1 }
+	addresses := []string{
+		vegadbtest.Start(t, onePartition).Addr(),
+		vegadbtest.StartCluster(t, 3, onePartition).Addrs()[first%3],
+	}
+	var comparisons []*comparison
+	for _, address := range addresses {
+		c := compareWith(t, address)
+		for _, address := range c.addresses {
+			listener := resptest.Dial(t, address, "CONFIG SET notify-keyspace-events AKSnoc", "PSUBSCRIBE __*key*")
+			c.listeners = append(c.listeners, listener)
+		}
+		comparisons = append(comparisons, c)
+	}
+	comparisons[0].skipUnknown(g)
+	for seed := first; seed < first+uint64(*sequences); seed++ {
+		steps := g.sequence(seed, *only)
+		for i := range steps {
+			if seed%5 == 0 && steps[i].how != "fixed" {
+				steps[i].wrapper = []string{"EVAL", asJob, "0"}
+			}
+		}
+		if seed%7 < 2 {
+			steps = slices.Insert(steps, 0, step{args: []string{"EVAL", fillLarge, "0"}, how: "fixed"})
+		}
+		c := comparisons[seed/2%2] // the lowest bit chooses the protocol version
+		c.seen = comparisons[0].seen
+		c.examine(seed, steps)
+	}
+}
+
+// compareEvents executes a sequence, and returns the first step whose keyspace events differ. A write to a marker
+// key follows each step, and separates its events from those of the next one.
+func (c *comparison) compareEvents(redis, vega *resptest.Client, steps []step) *difference {
+	var marked []step
+	for i, s := range steps {
+		marked = append(marked, s, step{args: []string{"SET", "marker:" + strconv.Itoa(i), ""}})
+	}
+	comparable := len(steps)
+	if d := c.compare(redis, vega, marked, same); d != nil { // the data may differ from that step on
+		comparable = d.at / 2
+		for i := range comparable { // a transaction may have been affected as a whole
+			if steps[i].args[0] == "MULTI" {
+				comparable = min(comparable, i)
+			}
+		}
+	}
+	want := receiveEvents(redis, c.listeners[0], len(steps))
+	got := receiveEvents(vega, c.listeners[1], len(steps))
+	for i := range comparable {
+		if !equal("", want[i], got[i]) {
+			return &difference{i, steps[i], want[i], got[i]}
+		}
+	}
+	return nil
+}
+
+// receiveEvents returns the events of each step as a reply such as +events[rpush 0:l1, del 0:l2].
+func receiveEvents(client, listener *resptest.Client, steps int) []reply {
+	client.Pipeline([][]string{{"DISCARD"}, {"SET", "marker:end", ""}})
+	replies := make([]reply, steps)
+	var events []string
+	for {
+		message := resptest.Strings(listener.Receive())
+		_, key, _ := strings.Cut(message[2], "@")
+		_, number, isMarker := strings.Cut(key, "marker:") // in any database
+		switch i, err := strconv.Atoi(number); {
+		case !isMarker:
+			events = append(events, message[3]+" "+strings.Replace(key, "__", "", 1))
+		case message[3] != "set":
+		case err != nil:
+			return replies
+		default:
+			replies[i] = reply{kind: '+', text: fmt.Sprintf("events[%s]", strings.Join(events, ", "))}
+			events = nil
+		}
+	}
+}
