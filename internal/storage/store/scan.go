@@ -22,8 +22,8 @@ func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 // Filter restricts a scan to one database.
 type Filter struct {
 	Database int // or database.All
-	// Skipped grows by the work that was spent on other databases: 1 for each of their entries
-	// and ranges, and for each segment or stripe that is not read. Callers limit their work with it.
+	// Skipped grows by the work that was spent on other databases and on flushed keys: 1 for each of their
+	// entries and ranges, and for each segment or stripe that is not read. Callers limit their work with it.
 	Skipped int
 	// Precise asks a caller that rounds cursors with ScanToMultiple to use its smallest unit. A scan that
 	// copies values sets it, because a few more entries could make a page too large.
@@ -105,11 +105,12 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		}
 	}
 	g, at, ok := s.segmentAt(cell)
-	switch {
-	case !ok || g.header().count == 0:
+	if !ok || g.header().count == 0 {
 		left.ranges--
 		return at.end()
-	case g.header().databases&wanted == 0:
+	}
+	wanted &^= s.flushes.in(g)
+	if g.header().databases&wanted == 0 {
 		f.Skipped++
 		return at.end()
 	}
@@ -145,7 +146,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 					continue
 				}
 			}
-			if hasUnwanted && databaseBit(s.block(ref).key()) != wanted {
+			if hasUnwanted && databaseBit(s.block(ref).key())&wanted == 0 {
 				f.Skipped++
 				continue
 			}
