@@ -102,19 +102,7 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.checkLimits(cl) {
 		return false
 	}
-	// Clear the flags that the server on this connection does not support.
-	if !cn.timeLimits {
-		cl.req.Flags &^= wire.FlagTimeLimit
-	}
-	if !cn.replyLimits {
-		cl.req.Flags &^= wire.FlagReplyLimit
-	}
-	if !cn.handovers {
-		cl.req.Flags &^= wire.FlagHandover
-	}
-	if !cn.publishers {
-		cl.req.Flags &^= wire.FlagPublisher
-	} else if cl.req.Op == wire.OpPublish {
+	if cl.req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.req)
 	}
 	if cl.readsSession() && !cl.raw {

@@ -332,8 +332,7 @@ func (l *link) dial() (*conn, error) {
 func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err error) {
 	opts := &l.node.client.opts
 	ours := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: opts.Name,
-		Features: wire.FeaturePush | wire.FeatureSessions | wire.FeatureTimeLimit | wire.FeaturePublisher |
-			wire.FeatureReplyLimit | wire.FeatureHandover | wire.FeatureFlushSessions}
+		Features: wire.AllFeatures}
 	if opts.NoSessions {
 		ours.Features &^= wire.FeatureSessions
 	}

@@ -99,7 +99,7 @@ func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
 
 func TestBundle_ReadsThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
 	for what, refusal := range map[string]wire.Response{
-		"an old node":      {Status: wire.InvalidArgument},
+		"an invalid read":  {Status: wire.InvalidArgument},
 		"a split":          {Status: request.ErrOnePartition.Status, Body: []byte(request.ErrOnePartition.Text)},
 		"a large reply":    {Status: wire.TooLarge},
 		"the output limit": {Body: []byte("*2\r\n$1\r\nv\r\n-" + command.ErrReplyLimit.Error() + "\r\n")},

@@ -25,7 +25,7 @@ func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
 	case status == wire.PermissionDenied:
 		return fmt.Errorf("cluster-user must be an administrator: %w", err)
 	case status == wire.Unsupported, err == nil && !bytes.HasPrefix(reply, []byte("{")):
-		return nil // a node of 0.2.0 or earlier
+		return errors.New("the server is not a node of release 0.3.0 or later: upgrade the nodes first")
 	case err != nil:
 		return err
 	}
@@ -36,8 +36,8 @@ func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
 	return r.users.Learn(call.Users)
 }
 
-// usersFollower asks for the users that a majority has confirmed. The router needs them to start, from nodes of
-// 0.2.0, and if the revisions start again, as after the restart of a node in memory. Other changes come sooner,
+// usersFollower asks for the users that a majority has confirmed. The router needs them to start,
+// and if the revisions start again, as after the restart of a node in memory. Other changes come sooner,
 // with the router's polls. One goroutine uses it at a time.
 type usersFollower struct {
 	*Router

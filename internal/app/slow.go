@@ -11,8 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// askForSlow is the body of a peers.CallReport that is answered with wire.SlowRequests. A node of 0.2.0 ignores the
-// field, and sends the report of its console.
+// askForSlow is the body of a peers.CallReport that is answered with wire.SlowRequests.
 const askForSlow = `{"slow_requests":true}`
 
 // maxSlowReported limits the requests that a node reports from each of its logs.
@@ -43,11 +42,8 @@ func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
 	replies := n.askPeers(ctx, []byte(askForSlow))
 	for id, name := range others {
 		var report wire.SlowRequests
-		switch {
-		case json.Unmarshal(replies[id], &report) != nil:
-			all.Missing[name] = "it is unreachable, is starting, or runs an older release"
-		case report.Requests == nil:
-			all.Missing[name] = "it runs an older release; use SLOWLOG GET there"
+		if json.Unmarshal(replies[id], &report) != nil {
+			all.Missing[name] = "it is unreachable or still starting"
 		}
 		add(name, report)
 	}

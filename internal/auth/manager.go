@@ -221,12 +221,6 @@ func (m *Manager) learn(update wire.UsersUpdate) {
 	}
 }
 
-// Lags reports whether this node has users from another node that its own log has not reached.
-func (m *Manager) Lags() bool {
-	_, applied := m.Document()
-	return m.Newest().Revision > applied
-}
-
 // noteChanges adds the users that a new revision changes to changedUsers. The caller holds latestMu.
 func (m *Manager) noteChanges(document string, revision uint64) {
 	switch {

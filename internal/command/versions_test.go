@@ -35,7 +35,7 @@ func TestOps_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
 	}
 }
 
-// laterTable has a type of version 2, and commands that have changed in version 2.
+// laterTable has a type of version 4, and commands that have changed in version 4.
 func laterTable(t *testing.T) *Table {
 	mark := func(c *Call) { // T.MARK key value [LOUD], as a release would extend it
 		value := c.Args[2]
@@ -52,9 +52,9 @@ func laterTable(t *testing.T) *Table {
 		c.W.OK()
 	}
 	move := func(c *Call) { c.Move(c.Args[1], c.Args[2], 0); c.W.OK() }
-	loud := map[string]clusterversion.Version{"LOUD": clusterversion.V2}
+	loud := map[string]clusterversion.Version{"LOUD": clusterversion.V4}
 	typ := completeType("t.size")
-	typ.Introduced = clusterversion.V2
+	typ.Introduced = clusterversion.V4
 	typ.Commands = append(typ.Commands, InGroup("things", []*Spec{
 		{
 			Name: "t.mark", Flags: FlagWrite, KeyFlags: "OW", Syntax: "key value [QUIET] [LOUD]",
@@ -63,7 +63,7 @@ func laterTable(t *testing.T) *Table {
 		{Name: "t.plain", Like: "t.mark", Syntax: "key value [LOUD]"},
 		{
 			Name: "t.move", Flags: FlagWrite, KeyFlags: "RW", LastKey: 2, Syntax: "key key",
-			Do: move, Introduced: clusterversion.V2,
+			Do: move, Introduced: clusterversion.V4,
 		},
 	})...)
 	table, err := NewTable([]*Type{typ})
@@ -82,16 +82,16 @@ func callAt(v clusterversion.Version, line string) []byte {
 func TestCheckEntry_RefusesWhatAnOlderMemberCouldNotApply(t *testing.T) {
 	table := laterTable(t)
 	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
-	const advice = " needs cluster version 2: upgrade nodes a, b"
+	const advice = " needs cluster version 4: upgrade nodes a, b"
 	for _, c := range []struct {
 		entry []byte
 		want  string
 	}{
-		{callAt(1, "t.mark loud loud QUIET"), ""},
-		{callAt(1, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
-		{callAt(1, "t.plain k v nonsense"), "wrong number of arguments"},
-		{callAt(1, "t.move a b"), "T.MOVE" + advice},
-		{callAt(2, "t.move a b"), ""}, // from a node that knows of the raise already
+		{callAt(3, "t.mark loud loud QUIET"), ""},
+		{callAt(3, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
+		{callAt(3, "t.plain k v nonsense"), "wrong number of arguments"},
+		{callAt(3, "t.move a b"), "T.MOVE" + advice},
+		{callAt(4, "t.move a b"), ""}, // from a node that knows of the raise already
 		{AppendStore(Begin(nil), []byte("k"), store.KindBloom, nil, 0), "the type something" + advice},
 	} {
 		err := table.CheckEntry(c.entry, gate)
@@ -115,10 +115,10 @@ func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.
 		reply   string
 		effects []string
 	}{
-		{callAt(1, "t.mark k v loud"), "-ERR syntax error\r\n", nil},
-		{callAt(2, "t.mark k v quiet"), "+OK\r\n", []string{"call  "}},
-		{callAt(2, "t.mark k v loud"), "+OK\r\n", []string{"store k V"}},
-		{callAt(2, "t.move k other"), "+OK\r\n", []string{"delete k ", "store other V"}},
+		{callAt(3, "t.mark k v loud"), "-ERR syntax error\r\n", nil},
+		{callAt(4, "t.mark k v quiet"), "+OK\r\n", []string{"call  "}},
+		{callAt(4, "t.mark k v loud"), "+OK\r\n", []string{"store k V"}},
+		{callAt(4, "t.move k other"), "+OK\r\n", []string{"delete k ", "store other V"}},
 	} {
 		effects.Reset(0)
 		var reply string

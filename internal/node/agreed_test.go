@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -60,6 +61,28 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 	})
 }
 
+// An old release has recorded the version, and one member never returns.
+func TestAgreedVersion_BelowOldestIsRaisedWithoutWaitingForAllMembers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		c.stop(2)
+		for i := range 2 { // so that they forget the version of the stopped node
+			c.stop(i)
+			c.start(i)
+		}
+		n := c.nodes[0]
+		suite.Eventually(t, "version 1 is recorded", func() bool {
+			_, err := n.meta.Commit(t.Context(), &meta.SetSetting{Key: metagroup.SettingAgreedVersion, Value: "1"})
+			return err == nil
+		})
+		suite.Eventually(t, "the version is raised to Oldest", func() bool {
+			return metagroup.AgreedVersion(n.meta.View()) == clusterversion.Oldest
+		})
+	})
+}
+
 // The second node joins before the controller of the first one has run.
 func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -76,7 +99,8 @@ func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.
 // The oldest node joins last, when the two others could already agree on a newer version.
 func TestAgreedVersion_NodesOfTwoVersionsFoundOneClusterFromOneListOfSeeds(t *testing.T) {
 	t.Parallel()
-	for _, versions := range [][]uint8{{2, 2, 2}, {2, 2, 1}, {1, 2, 2}} {
+	const older, newer = clusterversion.Oldest, clusterversion.Newest
+	for _, versions := range [][]uint8{{newer, newer, newer}, {newer, newer, older}, {older, newer, newer}} {
 		bubble.Test(t, func(t *testing.T) {
 			addrs := freeAddrs(t, len(versions))
 			var all sync.WaitGroup

@@ -205,40 +205,21 @@ func TestVerify_ReplicasFromTheLogASnapshotAndARestartAreEqual(t *testing.T) {
 	})
 }
 
-func TestVerify_RunsAfterAnUpgradeAndNeverBeforeVersion2(t *testing.T) {
+func TestVerify_RunsAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := &testCluster{t: t, version: clusterversion.V1}
+		c := &testCluster{t: t, version: clusterversion.Oldest}
 		for range 3 {
 			c.add(wal.Always)
 		}
 		c.settled(3)
 		c.put("key", "value")
-		upgrade := func(i int) {
+		for i := range c.nodes {
 			c.stop(i)
-			c.opts[i].Cluster.NewestVersion = clusterversion.V2
+			c.opts[i].Cluster.NewestVersion = clusterversion.Newest
 			c.start(i)
 			c.settled(3)
 		}
-		upgrade(0)
-		upgrade(1)
-		time.Sleep(3 * time.Second)
-		last := c.nodes[0].meta.NameOf(c.ids[2])
-		for _, r := range []wire.AdminRequest{
-			{Op: wire.AdminVerify},
-			{Op: wire.AdminSettings, Key: "verify-interval", Value: "1s"},
-			{Op: wire.AdminReplace, Partition: new(0), Node: c.ids[1].String(), Force: true},
-		} {
-			if _, err := c.nodes[0].Admin(t.Context(), r.Append(nil)); err == nil ||
-				!strings.Contains(err.Error(), last) {
-				t.Errorf("%s returns %v, want an error that names %s", r.Op, err, last)
-			}
-		}
-		if round := c.nodes[0].meta.View().VerifyRound; round != 0 {
-			t.Fatalf("round %d has started at version 1", round)
-		}
-
-		upgrade(2)
 		c.wantAllEqual(c.awaitRound(1))
 	})
 }

@@ -41,7 +41,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/changelog", `^fileVersion$`},
 	{"internal/cluster/exchange", `^(Prepare|Finish|Fence|Reserve|Release|Fetch|Confirm|ResolveTokens|Sessions|List|Count|Execute|IdleTimes|AwaitReservable|Definitions|Search|Pause|Resume|Cursor)$`},
 	{"internal/engine/search", `^((action|outcome)[A-Z]|cursor(Fetch|Advance|Delete|Request)$)`},
-	{"internal/search/rows", `^(Search|AggregateV2|Aggregate|Hybrid|TagValues)$`},
+	{"internal/search/rows", `^(Search|Obsolete|Aggregate|Hybrid|TagValues)$`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
 	{"internal/cluster/txn", `^(kind[A-Z]|Prepare$|Finish$|Fence$|Answer$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},
 	{"internal/command", `^(op[A-Z]|entry(Has|Steps|RESP|Once)|If[A-Z]|KeepTTL|ReturnOld|hasExpiry|Expire[A-Z]{2}$|formats$)`},

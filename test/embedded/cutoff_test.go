@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/testnet"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -142,19 +141,12 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 
 func TestCutOff_NodeIsUnreadyAndMakesItsClientsMoveOn(t *testing.T) {
 	firewall := simnet.Path{Latency: workingLink.Latency, NoDial: true}
-	for name, c := range map[string]struct {
-		outgoing, incoming simnet.Path
-		version            clusterversion.Version
-	}{
-		"all packets":          {simnet.Path{Cut: true}, simnet.Path{Cut: true}, clusterversion.Newest},
-		"outgoing connections": {firewall, workingLink, clusterversion.Newest},
-		"cluster version 2":    {firewall, workingLink, clusterversion.V2},
+	for name, c := range map[string]struct{ outgoing, incoming simnet.Path }{
+		"all packets":          {simnet.Path{Cut: true}, simnet.Path{Cut: true}},
+		"outgoing connections": {firewall, workingLink},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
-				m.adjust = func(_ int, config *vegadb.Config) {
-					config.Machine.Adjust = func(o *node.Options) { o.Cluster.NewestVersion = c.version }
-				}
 				m.form()
 				sick := m.leaderOfB()
 				idle := resptest.Dial(t, addrOf(sick), "SET b 1", "VEGA CONSISTENCY local")

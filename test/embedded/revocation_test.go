@@ -13,7 +13,6 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -36,8 +35,7 @@ type revocations struct {
 
 const sickNode = 2
 
-// withRevocations limits the sick node to a cluster version.
-func withRevocations(t *testing.T, version clusterversion.Version, test func(*testing.T, *revocations)) {
+func withRevocations(t *testing.T, test func(*testing.T, *revocations)) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		r := &revocations{machines: m}
 		defer r.diskHangs.Store(false)
@@ -46,7 +44,6 @@ func withRevocations(t *testing.T, version clusterversion.Version, test func(*te
 			if i == sickNode {
 				c.Machine.Adjust = func(o *node.Options) {
 					o.FS = hangingDisk(&r.diskHangs)
-					o.Cluster.NewestVersion = version
 					r.users = o.Cluster.Users
 				}
 			}
@@ -162,7 +159,7 @@ func TestRevocation_ReachesASickServer(t *testing.T) {
 		"router that hears nothing": {routerAddr, "router " + routerAddr, false, simnet.Path{Cut: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withRevocations(t, clusterversion.Newest, func(_ *testing.T, r *revocations) {
+			withRevocations(t, func(_ *testing.T, r *revocations) {
 				r.startRouter()
 				time.Sleep(time.Second) // until it polls all nodes
 				r.wantNoAccess(tc.addr, tc.unconfirmed, func() {
@@ -193,7 +190,7 @@ func TestRevocation_EndsTheAdministrationThatWaitsAtACutOffNode(t *testing.T) {
 		"hung disk":          {"deleted", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+			withRevocations(t, func(t *testing.T, r *revocations) {
 				addr := addrOf(sickNode)
 				if tc.diskHangs {
 					r.hangDisk()
@@ -220,7 +217,7 @@ func TestRevocation_EndsTheAdministrationThatWaitsAtACutOffNode(t *testing.T) {
 }
 
 func TestRevocation_ReportsAStoppedNode(t *testing.T) {
-	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocations) {
 		r.kill(sickNode)
 		time.Sleep(revocationTime)
 		reply := r.revoke()
@@ -231,7 +228,7 @@ func TestRevocation_ReportsAStoppedNode(t *testing.T) {
 }
 
 func TestRevocation_ReportsADisconnectedRouterUntilItReturns(t *testing.T) {
-	withRevocations(t, clusterversion.Newest, func(_ *testing.T, r *revocations) {
+	withRevocations(t, func(_ *testing.T, r *revocations) {
 		r.startRouter()
 		time.Sleep(time.Second) // until it polls all nodes
 		r.setPathsTo(routerHost, simnet.Path{Cut: true})
@@ -246,7 +243,7 @@ func TestRevocation_ReportsADisconnectedRouterUntilItReturns(t *testing.T) {
 }
 
 func TestRevocation_HoldsWithoutAMajority(t *testing.T) {
-	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocations) {
 		r.admin.Want("+OK", "SET a 0")
 		r.setPathsTo(hostOf(sickNode), simnet.Path{Cut: true})
 		r.admin.Want(resptest.Contains(wire.UnconfirmedUsersText+"node db3"), "ACL DELUSER deleted")
@@ -260,24 +257,8 @@ func TestRevocation_HoldsWithoutAMajority(t *testing.T) {
 	})
 }
 
-func TestRevocation_DisconnectsAnOldNodeOnlyWhileItLags(t *testing.T) {
-	withRevocations(t, clusterversion.V2, func(t *testing.T, r *revocations) {
-		time.Sleep(revocationTime)
-		thief := r.logIn(addrOf(sickNode), "deleted", "SET a 0", "SET b 0")
-		r.hangDisk()
-		r.admin.Want(resptest.Contains("node db3"), "ACL DELUSER deleted")
-		time.Sleep(revocationTime)
-		thief.Do("SET stolen 1")
-		r.admin.Want(0, "EXISTS stolen")
-
-		r.diskHangs.Store(false)
-		time.Sleep(revocationTime)
-		r.logIn(addrOf(sickNode), "other", "SET a 1", "SET b 1")
-	})
-}
-
 func TestRevocation_RoutineChangesDisturbNobody(t *testing.T) {
-	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocations) {
 		r.startRouter()
 		cache := r.logIn(routerAddr, "other", "HELLO 3", "CLIENT TRACKING on", "GET cached")
 		clients := []*resptest.Client{r.logIn(routerAddr, "rotated"), r.logIn(addrOf(1), "rotated")}
@@ -300,7 +281,7 @@ func TestRevocation_RoutineChangesDisturbNobody(t *testing.T) {
 }
 
 func TestRevocation_EndsABlockedCommandThatWaitsForALeader(t *testing.T) {
-	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocations) {
 		r.startRouter()
 		leader := hostOf(r.leaderOfB())
 		r.admin.Want(1, "RPUSH b secret")
@@ -319,7 +300,7 @@ func TestRevocation_EndsABlockedCommandThatWaitsForALeader(t *testing.T) {
 }
 
 func TestRevocation_OutranksUsersThatTheLogHasLost(t *testing.T) {
-	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocations) {
 		lost := r.users.Newest()
 		lost.Revision += 3
 		r.users.Receive(lost)
@@ -332,7 +313,7 @@ func TestRevocation_OutranksUsersThatTheLogHasLost(t *testing.T) {
 }
 
 func TestRemove_ClosesTheConnectionsOfTheNode(t *testing.T) {
-	withRevocations(t, clusterversion.Newest, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocations) {
 		writer := r.logIn(addrOf(sickNode), "other", "SET a 0", "SET b 0", "PUBLISH news 0")
 		db := inprocess.Open(t, client.Options{Addresses: []string{addrOf(0)}})
 		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: r.nodes[sickNode].Facts().Node.NodeID}

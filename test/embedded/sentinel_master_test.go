@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -192,18 +191,6 @@ func TestSentinel_DiscoveryPortLimitsInputAndOutput(t *testing.T) {
 		flood := strings.Repeat(resptest.Inline("PING "+word), 2000)
 		if _, err := resptest.Dial(t, discovery).Write([]byte(flood)); err == nil {
 			t.Error("the server keeps 20 MB of replies for a client without a login, want a disconnect")
-		}
-	})
-}
-
-func TestSentinel_NamesTheFirstLeaderUntilAllNodesAreUpgraded(t *testing.T) {
-	onMachines(t, func(t *testing.T, m *machines) {
-		old, _, _ := m.formWithDiscovery(func(_ int, o *node.Options) { o.Cluster.NewestVersion = clusterversion.V2 })
-		resptest.Dial(t, discoveryOf(0)).Want([]any{}, "SENTINEL SENTINELS mymaster")
-		resptest.Dial(t, addrOf(0)).Want("+OK", "SENTINEL FAILOVER mymaster")
-		time.Sleep(time.Second)
-		if master := m.masterAt(0, 1, 2); master == old || master != m.leaderOfB() {
-			t.Errorf("the master has changed from %d to %d, want the new leader %d", old, master, m.leaderOfB())
 		}
 	})
 }

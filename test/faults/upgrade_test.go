@@ -18,12 +18,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -51,21 +47,8 @@ func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
 // newWrites has a request for each write that a release has added or changed. KEY stands for a new key.
 // Add a row whenever you add a command, an option or a command.Fix.
 var newWrites = []newWrite{
-	{version: clusterversion.V2, name: "new command",
-		request: []string{"RESTORE-ASKING", "KEY", "0", dumpOf("v")}, read: "GET", after: "v"},
-	{version: clusterversion.V2, name: "new option",
-		request: strings.Fields("JSON.MERGE KEY $ 1 FORMAT JSON"), read: "JSON.GET", after: "1"},
-	{version: clusterversion.V2, name: "new option in a script",
-		request: []string{"EVAL", "return redis.call('JSON.MERGE', KEYS[1], '$', 1, 'FORMAT', 'JSON')", "1", "KEY"},
-		read:    "JSON.GET", after: "1", oldLeaderRuns: true},
-	{version: clusterversion.V2, name: "fixed write", isFix: true,
-		setup: strings.Fields("JSON.SET KEY $ 9223372036854775807"), request: strings.Fields("JSON.NUMINCRBY KEY . 1"),
-		read: "JSON.GET", before: "9223372036854775808", after: "9223372036854775807", newError: "numeric overflow"},
-	{version: clusterversion.V2, name: "fixed filter", isFix: true,
-		setup: strings.Fields("JSON.SET KEY $ [[1]]"), request: strings.Fields("JSON.SET KEY $[?(@<=@)] 2"),
-		read: "JSON.GET", before: "[2]", after: "[[1]]", newError: "wrong static path"},
-	{version: clusterversion.V2, name: "search index", // KEY is the name of the index, so the key stays absent
-		request: strings.Fields("FT.CREATE KEY PREFIX 1 indexed: SCHEMA n NUMERIC"), read: "GET"},
+	{version: clusterversion.V4, name: "bit offset beyond the size limit", isFix: true,
+		request: strings.Fields("SETBIT KEY 4000000000 1"), read: "GET", newError: "max-value-bytes"},
 }
 
 type newWrite struct {
@@ -77,11 +60,6 @@ type newWrite struct {
 	read, before, after string
 	isFix               bool   // older versions execute the request too
 	newError            string // is in the reply at the version; "": the request succeeds
-	oldLeaderRuns       bool   // only the leader sees the new feature, and an old one cannot name nodes
-}
-
-func dumpOf(text string) string {
-	return string(rdb.Dump(&rdb.Value{Type: rdb.String, Text: []byte(text)}))
 }
 
 // upgrade is a cluster on its way from one release to the next, with clients that send newWrites.
@@ -145,14 +123,12 @@ func (u *upgrade) steps() []clustertest.Heal {
 	b := u.cluster.Node(2)
 	c := u.cluster.Node(3)
 	return []clustertest.Heal{
-		u.storeIndexKey,
 		u.crash(a, *older),
 		u.crash(a, u.newer), // the new build replays the log of the old one
 		u.crash(b, *older),
 		u.restart(b, u.newer),
 		u.leadAll(a),
 		u.expectRefusals(c, a, b),
-		u.expectPartialBroadcasts(c, a, b),
 		u.crash(c, *older), // it catches up with entries of the new build
 
 		u.crash(a, *older), // the rollback: the old build replays the log of the new one
@@ -165,9 +141,6 @@ func (u *upgrade) steps() []clustertest.Heal {
 		func(context.Context) error { u.complete.Store(true); return nil },
 		u.restart(a, u.newer),
 		u.expectAcceptance,
-		u.expectScriptsEverywhere,
-		u.expectMinReplicas,
-		u.expectOrdinaryIndexKey,
 		u.crash(b, u.newer),
 		u.expectNoWayBack(c),
 		u.crash(a, u.newer),
@@ -219,89 +192,9 @@ func (u *upgrade) expectRefusals(old *clustertest.Node, upgraded ...*clustertest
 		}
 		return u.expectReplies(ctx, addresses, func(w *newWrite, reply string) bool {
 			named := strings.HasSuffix(reply, ": upgrade node "+status.Nodes[at].Name)
-			return named || w.isFix || w.oldLeaderRuns
+			return named || w.isFix
 		})
 	}
-}
-
-// expectPartialBroadcasts checks that scripts work at the upgraded nodes, without an entry in the meta group that the
-// old node could not apply, and that CLIENT KILL names the old node.
-func (u *upgrade) expectPartialBroadcasts(old *clustertest.Node, upgraded ...*clustertest.Node) clustertest.Heal {
-	return func(ctx context.Context) error {
-		if u.from >= clusterversion.V2 {
-			return nil
-		}
-		return clustertest.Poll(ctx, func() error {
-			_, err := (&redis.Server{Address: upgraded[0].Addr}).Do(ctx, "CLIENT", "KILL", "ID", "1000000")
-			if err == nil || !strings.Contains(err.Error(), old.Addr+": it needs an upgrade") {
-				return fmt.Errorf("CLIENT KILL: got the error %v, want one that names %s", err, old)
-			}
-			return loadAndRun(ctx, upgraded[0].Addr, upgraded[1].Addr, u.router)
-		})
-	}
-}
-
-func (u *upgrade) expectScriptsEverywhere(ctx context.Context) error {
-	return clustertest.Poll(ctx, func() error { return loadAndRun(ctx, u.router, u.addresses()...) })
-}
-
-// inSpareDatabase executes commands in a database that no other step uses. It returns the reply to the last one.
-func inSpareDatabase(ctx context.Context, addr string, lines ...string) (reply resp.Value, err error) {
-	conn, err := (&redis.Server{Address: addr, Timeout: waitLimit}).Dial(ctx)
-	if err != nil {
-		return reply, err
-	}
-	defer conn.Close()
-	for _, line := range append([]string{"SELECT 7"}, lines...) {
-		if reply, err = conn.Do(strings.Fields(line)...); err != nil {
-			return reply, fmt.Errorf("%s: %w", line, err)
-		}
-	}
-	return reply, nil
-}
-
-// storeIndexKey lets the old release store a key whose name is now the hash tag of the definitions of indexes.
-func (u *upgrade) storeIndexKey(ctx context.Context) error {
-	_, err := inSpareDatabase(ctx, u.cluster.Node(1).Addr, "SET "+database.IndexTag+" mine")
-	return err
-}
-
-// expectOrdinaryIndexKey checks that the key of storeIndexKey is visible, and that FT.CREATE works only after a RENAME.
-func (u *upgrade) expectOrdinaryIndexKey(ctx context.Context) error {
-	const create = "FT.CREATE idx SCHEMA n NUMERIC"
-	if keys, err := inSpareDatabase(ctx, u.router, "KEYS *"); err != nil || len(keys.Elements) != 1 {
-		return fmt.Errorf("KEYS has %d keys (%v), want the one of the old release", len(keys.Elements), err)
-	}
-	if _, err := inSpareDatabase(ctx, u.router, create); err == nil || !strings.Contains(err.Error(), "RENAME") {
-		return fmt.Errorf("FT.CREATE beside the key of the old release: got %v, want advice to rename it", err)
-	}
-	value, err := inSpareDatabase(ctx, u.router, "RENAME "+database.IndexTag+" renamed", create, "GET renamed")
-	if err == nil && string(value.Bulk) != "mine" {
-		return fmt.Errorf("the renamed key has the value %q, want mine", value.Bulk)
-	}
-	return err
-}
-
-// expectMinReplicas waits until the upgraded cluster has raised min-replicas by itself.
-func (u *upgrade) expectMinReplicas(ctx context.Context) error {
-	return clustertest.Poll(ctx, func() error {
-		status, err := u.cluster.Status(ctx)
-		if err == nil && status.MinReplicas != 2 {
-			return fmt.Errorf("min-replicas is %d, want 2", status.MinReplicas)
-		}
-		return err
-	})
-}
-
-// loadAndRun loads a new script at one address, and runs it at others.
-func loadAndRun(ctx context.Context, at string, others ...string) error {
-	source := "return 1 -- " + cryptorand.Text()
-	_, err := (&redis.Server{Address: at}).Do(ctx, "SCRIPT", "LOAD", source)
-	for _, addr := range others {
-		_, runErr := (&redis.Server{Address: addr}).Do(ctx, "EVALSHA", script.Digest(source), "1", addr)
-		err = cmp.Or(err, runErr)
-	}
-	return err
 }
 
 func (u *upgrade) expectAcceptance(ctx context.Context) error {

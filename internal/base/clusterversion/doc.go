@@ -5,6 +5,9 @@
 // all its members support (metagroup.AgreedVersion), and never returns to a lower one. A node
 // without peers runs at Newest.
 //
+// Peers that do not support Oldest are rejected during the handshake. So a Gate never reports a lower
+// version, even if the data directory has recorded one, and the cluster soon records at least Oldest.
+//
 // # Rules
 //
 //   - Nothing newer than the cluster version enters a log, a snapshot or the meta state. A node

@@ -12,8 +12,9 @@ const (
 )
 
 const (
-	// Oldest is the lowest version at which this build can be a member of a cluster.
-	Oldest = V1
+	// Oldest is the lowest version that a peer must support: that of the previous release.
+	// Files and log entries of all earlier versions stay readable.
+	Oldest = V3
 	// Newest is the highest version that this build supports.
 	Newest = V4
 	// Released is the version of the latest release. Its meaning must never change.

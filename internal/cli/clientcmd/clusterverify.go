@@ -2,13 +2,11 @@ package clientcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -44,9 +42,6 @@ found but a replica could not be checked, for example because its node is down.`
 func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *view, err error) {
 	var reply wire.AdminVerifyReply
 	_, err = a.admin(ctx, wire.AdminRequest{Op: wire.AdminVerify}, &reply)
-	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Message == wire.ErrAdminOp.Text {
-		return nil, fmt.Errorf("the node at %s runs release 0.1.0: upgrade it, and all others", refusal.Node)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -58,9 +58,4 @@ func TestClusterVerify_DifferenceFailsTheCommandAndTheStatus(t *testing.T) {
 	w.run(t, "cluster", "status", "--check").want(t, exitNotYet,
 		"~partition 4 differ, and no majority agrees (db1, db3)", "")
 	w.run(t, "cluster", "partitions", "--problems").want(t, exitOK, "~replicas differ", "")
-
-	f.mu.Lock()
-	f.refuse = wire.ErrAdminOp
-	f.mu.Unlock()
-	w.run(t, "cluster", "verify").want(t, exitError, "", "~runs release 0.1.0: upgrade it")
 }

@@ -1,7 +1,6 @@
 package clientcmd
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -32,9 +30,6 @@ The user must be an administrator.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var all wire.SlowRequests
 			_, err := a.admin(cmd.Context(), wire.AdminRequest{Op: wire.AdminSlow}, &all)
-			if errors.Is(err, client.ErrUnsupported) {
-				return fmt.Errorf("the server runs an older release, so use SLOWLOG GET or another node: %w", err)
-			}
 			if err != nil {
 				return err
 			}

@@ -25,7 +25,7 @@ type Describe struct {
 	Name string `json:"name,omitempty"`
 	// RedisClusterAddr is host:port for clients of Redis Cluster; "": that port is closed.
 	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
-	// SentinelAddr is host:port of the discovery port; "": none. It needs cluster version 3.
+	// SentinelAddr is host:port of the discovery port; "": none.
 	SentinelAddr string `json:"sentinel_addr,omitempty"`
 }
 

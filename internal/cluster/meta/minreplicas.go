@@ -2,8 +2,6 @@ package meta
 
 import (
 	"strconv"
-
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
 // This file keeps a cluster from acknowledging a write on a single disk. All rules count voters
@@ -26,19 +24,12 @@ const (
 )
 
 // FoundingSettings returns the safeguards of a cluster that is founded from a list of that many nodes.
-//
-// The minimum is stored only from cluster version 2 on. Commands depend on it, and they must have the
-// same result on a node of release 0.1.0, which ignores it.
-func FoundingSettings(nodes, replicas int, version clusterversion.Version) (settings []Setting) {
+func FoundingSettings(nodes, replicas int) []Setting {
 	voters := min(nodes, replicas, safeVoters)
 	if voters < defaultMinReplicas {
 		return nil
 	}
-	settings = append(settings, Setting{settingForming, strconv.Itoa(voters)})
-	if version >= clusterversion.V2 {
-		settings = append(settings, Setting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})
-	}
-	return settings
+	return []Setting{{settingForming, strconv.Itoa(voters)}, {SettingMinReplicas, strconv.Itoa(defaultMinReplicas)}}
 }
 
 // MinReplicas returns the number of voters that a partition needs in order to accept writes.
@@ -102,9 +93,6 @@ func (p *planner) planMinReplicas() {
 	s := p.s
 	if s.Setting(settingForming) != "" && s.Forming() == 0 {
 		p.propose(&SetSetting{Key: settingForming})
-	}
-	if s.number(SettingVersion) < int(clusterversion.V2) {
-		return
 	}
 	stored := s.number(SettingMinReplicas)
 	safe := s.highestMinimum() >= safeVoters

@@ -4,16 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
-
-// upgraded lets a cluster run at version 2, where min-replicas applies.
-func (s *sim) upgraded() *sim {
-	s.must(s.t, &SetSetting{SettingVersion, "2"})
-	s.converged()
-	return s
-}
 
 func (s *sim) wantMinReplicas(when string, want int) {
 	s.t.Helper()
@@ -33,7 +24,7 @@ func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d nodes and %d replicas", c.listed, c.replicas), func(t *testing.T) {
 			s := newSim(t, seeded(1), 4, c.replicas)
-			s.Settings = FoundingSettings(c.listed, c.replicas, clusterversion.V2)
+			s.Settings = FoundingSettings(c.listed, c.replicas)
 			s.wantMinReplicas("at the start", c.minimum)
 			for s.next < c.voters {
 				s.converged()
@@ -52,8 +43,8 @@ func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
 
 func TestForming_EndsWhenAnOperatorLowersTheMinimum(t *testing.T) {
 	s := newSim(t, seeded(1), 1, 3)
-	s.Settings = FoundingSettings(3, 3, clusterversion.V2)
-	s.upgraded().must(t, &SetSetting{SettingMinReplicas, "2"})
+	s.Settings = FoundingSettings(3, 3)
+	s.must(t, &SetSetting{SettingMinReplicas, "2"})
 	if got := s.Forming(); got != 3 {
 		t.Fatalf("with an unchanged minimum, Forming() = %d, want 3", got)
 	}
@@ -65,17 +56,17 @@ func TestForming_EndsWhenAnOperatorLowersTheMinimum(t *testing.T) {
 }
 
 func TestMinReplicas_RisesWithTheThirdVoterAndAfterAnUpgrade(t *testing.T) {
-	s := grow(t, seeded(1), 2, 4, 3).upgraded()
+	s := grow(t, seeded(1), 2, 4, 3)
 	s.wantMinReplicas("with two nodes", 1)
 	s.grow(3).wantMinReplicas("with three nodes", 2)
 
 	old := grow(t, seeded(1), 3, 4, 3)
 	old.wantMinReplicas("before the upgrade", 1)
-	old.upgraded().wantMinReplicas("after the upgrade", 2)
+	old.wantMinReplicas("after the upgrade", 2)
 }
 
 func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
-	s := grow(t, seeded(1), 3, 4, 3).upgraded()
+	s := grow(t, seeded(1), 3, 4, 3)
 	s.must(t, &Drain{nodeID(2)})
 	for _, op := range []Op{&Drain{nodeID(1)}, &Remove{Node: nodeID(1)}, &Remove{Node: nodeID(1), Force: true}} {
 		if text := s.refused(t, NotNow, op); !strings.HasSuffix(text, "settings min-replicas 1") {
@@ -99,22 +90,11 @@ func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
 	s.wantMinReplicas("after the cluster has shrunk and grown again", 2)
 }
 
-// A node of release 0.1.0 ignores the setting, and must get the same result for each command.
-func TestMinReplicas_RefusesNothingWhileAnOldNodeAppliesTheLog(t *testing.T) {
-	s := newSim(t, seeded(1), 1, 3)
-	s.Settings = FoundingSettings(2, 3, clusterversion.V1)
-	if got := s.Forming(); got != 2 {
-		t.Fatalf("Forming() = %d, want 2", got)
-	}
-	s.grow(2).must(t, &Drain{nodeID(1)})
-	s.converged()
-}
-
 func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
 	for seed := range *seeds / 3 {
 		t := labelled{t, fmt.Sprintf("seed %d: ", seed)}
 		draw := seeded(uint64(seed))
-		s := grow(t, draw, 1+draw(4), 1+draw(6), 1+draw(5)).upgraded()
+		s := grow(t, draw, 1+draw(4), 1+draw(6), 1+draw(5))
 		s.rules.Auto = draw(2) == 0
 		s.check = func() {
 			for group, g := range s.groups[1:] {

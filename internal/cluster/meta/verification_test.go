@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -110,14 +109,4 @@ func TestReplaceReplica_NeedsAMajorityAgainstItOrForce(t *testing.T) {
 	m.must(t, &ReplaceReplica{Node: nodeID(1), Force: true})
 
 	withReplicas(t, 1).refused(t, Invalid, &ReplaceReplica{Node: nodeID(0), Force: true})
-}
-
-// Release 0.1.0 refuses a state with a field that it does not know.
-func TestEncode_HasNoFieldOfTheVerificationBeforeItsFirstCommand(t *testing.T) {
-	encoded := withReplicas(t, 3).Encode()
-	for _, field := range []string{"Verif", "Replace"} {
-		if bytes.Contains(encoded, []byte(field)) {
-			t.Errorf("the state contains %q: %s", field, encoded)
-		}
-	}
 }

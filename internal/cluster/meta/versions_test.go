@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -13,21 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-func TestVersionOf_EachOpThatRelease010LacksHasAVersion(t *testing.T) {
-	// The ops of release 0.1.0. Never change this list.
-	first := strings.Fields(`drain forget join mark-down mark-up pause raise-version-offset remove report
-		request-rebalance resume set-libraries set-replicas set-setting set-targets set-users
-		split undrain update-member`)
-	ops := newOps()
-	for name, op := range ops {
-		if v := VersionOf(op); slices.Contains(first, name) != (v == clusterversion.V1) {
-			t.Errorf("VersionOf(%s) = %d, want version 1 for the ops of 0.1.0 only", name, v)
-		}
-	}
-	for _, name := range first {
-		if ops[name] == nil {
-			t.Errorf("newOps() lacks %s, want all ops of 0.1.0", name)
-		}
+func TestNewOps_EachOpThatRelease030LacksHasAVersion(t *testing.T) {
+	// The ops of release 0.3.0. Old logs may contain them, so never remove one.
+	released := strings.Fields(`add-script drain flush-scripts forget join mark-down mark-up pause
+		raise-version-offset record-hashes remove replace-replica report request-rebalance resume set-libraries
+		set-replicas set-setting set-targets set-users split start-verification undrain update-member`)
+	got := slices.Sorted(maps.Keys(newOps()))
+	got = slices.DeleteFunc(got, func(name string) bool { return NewerOps[name] > clusterversion.Oldest })
+	if !slices.Equal(got, released) {
+		t.Errorf("the ops that NewerOps does not list are %v, want %v", got, released)
 	}
 }
 

@@ -135,13 +135,13 @@ type Memory interface {
 	SetEviction(policy string)
 }
 
-// Scripts keeps the scripts of SCRIPT LOAD for the whole cluster. A standalone node stores none, and neither does
-// a cluster at version 1. Digests are in lower case.
+// Scripts keeps the scripts of SCRIPT LOAD for the whole cluster. A standalone node stores none.
+// Digests are in lower case.
 type Scripts interface {
-	// Store adds a script, unless it is too large, and Flush drops all. After they have returned true, each
-	// node has the change, or gets it when it catches up.
+	// Store adds a script, unless it is too large, and Flush drops all. Each node then has the change, or gets
+	// it when it catches up.
 	Store(ctx context.Context, digest string, source []byte) (stored bool, err error)
-	Flush(ctx context.Context) (stored bool, err error)
+	Flush(ctx context.Context) error
 	// Source returns a stored script, and Flushes counts the calls of Flush in the cluster. Both are fast, but
 	// may miss a change unless Sync is called first.
 	Source(digest string) (source []byte, stored bool)

@@ -25,8 +25,7 @@ import (
 // survived on any voter. An answer counts only if the voter has left the lost term, because until then it could
 // still acknowledge more of that term's entries.
 //
-// The question is a request for a vote with an empty log, which Raft refuses. Release 0.2.0 takes only the term
-// from it, but its own pre-votes then show where its log ends.
+// The question is a request for a vote with an empty log, which Raft refuses.
 
 // powerCutContext marks the question, its answer, and the refusal of the lost term's leader.
 const powerCutContext = "power cut"

@@ -126,7 +126,7 @@ func JudgeInMemory(causes map[string]string) (h Health) {
 // judgeWrites names the nodes that refuse writes. It leaves out what other lines explain better.
 func (h *Health) judgeWrites(st *wire.ClusterStatus) {
 	isFull := func(n wire.NodeStatus) bool { return n.RefusesWrites[wire.CauseMemory] != "" }
-	namesFullNode := slices.ContainsFunc(st.Nodes, isFull) // a node of 0.2.0 does not report itself
+	namesFullNode := slices.ContainsFunc(st.Nodes, isFull)
 	for _, n := range st.Nodes {
 		causes := maps.Clone(n.RefusesWrites)
 		if namesFullNode {

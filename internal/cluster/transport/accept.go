@@ -184,7 +184,7 @@ func (c *conn) sendAnswer(h hello) error {
 	if err := c.send(append(b, c.proof.tag(b)...)); err != nil {
 		return err
 	}
-	return c.introduce(h, h.from, a.version)
+	return c.introduce(h, h.from)
 }
 
 func refuse(code RefusalCode, format string, args ...any) *RefusedError {

@@ -26,8 +26,7 @@ type conn struct {
 	writing  sync.Mutex
 
 	// Guarded by t.mu; zero until the connection has passed Options.Introduce.
-	member  ring.NodeID
-	purpose purpose
+	member ring.NodeID
 }
 
 // track registers a connection, so that Close closes it too. It returns nil if the transport is closed; raw

@@ -103,7 +103,7 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 	case !h.cluster.IsZero() && a.cluster != h.cluster:
 		return answer{}, fmt.Errorf("%s: a node of another cluster answered", addr)
 	}
-	return a, c.introduce(h, a.node, a.version)
+	return a, c.introduce(h, a.node)
 }
 
 // noAnswer returns a clear error if the hello got no valid answer.

@@ -79,7 +79,7 @@
 //	        56  text for people, in a refusal
 //
 // Both keep this layout in every version. After a welcome, two members may swap some frames (Options.Introduce):
-// from version 3 on, nodes compare their users that way. Then a connection for requests carries the
+// nodes compare their users that way. Then a connection for requests carries the
 // native protocol of clients (package wire). On the others everything is frames, in both directions:
 //
 //	frame    0  u32 length of the payload; 0: a keepalive

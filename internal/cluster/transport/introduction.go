@@ -11,9 +11,7 @@ import (
 
 // Introduction is a connection between two members, after the hello and before it is used: see Options.Introduce.
 type Introduction struct {
-	Peer     ring.NodeID
-	Version  uint8 // of the peer protocol
-	Requests bool  // the connection will carry the requests of clients
+	Peer ring.NodeID
 
 	c *conn
 }
@@ -34,15 +32,14 @@ func (in Introduction) Swap(message []byte) ([]byte, error) {
 }
 
 // introduce ends the handshake on both sides.
-func (c *conn) introduce(h hello, peer ring.NodeID, version uint8) error {
+func (c *conn) introduce(h hello, peer ring.NodeID) error {
 	t := c.t
 	if betweenMembers := !h.cluster.IsZero(); betweenMembers && t.options.Introduce != nil {
-		if err := t.options.Introduce(Introduction{peer, version, h.purpose == purposeRequests, c}); err != nil {
+		if err := t.options.Introduce(Introduction{peer, c}); err != nil {
 			return err
 		}
 		t.mu.Lock()
 		c.member = peer
-		c.purpose = h.purpose
 		t.mu.Unlock()
 	}
 	return c.SetDeadline(time.Time{})
@@ -62,12 +59,11 @@ func (t *Transport) Introduced() (nodes []ring.NodeID) {
 }
 
 // Disconnect closes those connections with a node, in both directions, and reports whether there were any.
-// With onlyRequests, it closes only the connections for the requests of clients.
-func (t *Transport) Disconnect(node ring.NodeID, onlyRequests bool) (closed bool) {
+func (t *Transport) Disconnect(node ring.NodeID) (closed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for c := range t.conns {
-		if c.member == node && (!onlyRequests || c.purpose == purposeRequests) {
+		if c.member == node {
 			c.abort()
 			c.member = ring.NodeID{}
 			closed = true

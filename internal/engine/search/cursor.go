@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -231,7 +230,7 @@ func (s *Service) askCursor(operation int, r *cursorRequest) (*exchange.Reader, 
 		return nil, failure
 	}
 	for _, member := range t.Meta.View().Members {
-		if hashOfNode(member.ID) != r.id>>randomBits || !t.Network.Supports(member.ID, clusterversion.V3) {
+		if hashOfNode(member.ID) != r.id>>randomBits {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(s.data.Ctx, cursorTimeout)

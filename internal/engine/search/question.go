@@ -6,7 +6,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -210,7 +209,7 @@ func (r *round) summarize() (body []byte, err error) {
 	}
 	const almostDone = 0.99
 	progress := min(x.status.Load().Progress, almostDone)
-	if isOutOfMemory(err) && r.data.ClusterVersion.Current() >= clusterversion.V3 {
+	if isOutOfMemory(err) {
 		progress = rows.OutOfMemory
 	}
 	encode(progress)

@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -20,15 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// The messages between nodes. Both need cluster version 2, and version 3 for the newer values of
-// rows.Command. See cursor_table.go for exchange.Cursor.
+// The messages between nodes. See cursor_table.go for exchange.Cursor.
 //
 //	exchange.Definitions   request   empty
 //	                       answer    for each database, the value of its key with the definitions
 //	exchange.Search        request   id, timeout in ns, question, and perhaps the cluster's statistics
 //	                       answer    the current positions of the partitions, outcome, and its body
 
-// The outcomes of an exchange.Search. From cluster version 3, the refusal INDEXING ends with the numbers of the
+// The outcomes of an exchange.Search. The refusal INDEXING ends with the numbers of the
 // partitions that the node can still search.
 const (
 	outcomeAnswer   = iota // the body depends on the action
@@ -135,9 +132,6 @@ func (r *round) receive(call *exchange.Call, from share) error {
 		return errRetry
 	}
 	code := string(in.Bytes())
-	if code == "LOADING" { // from a node of 0.2.0
-		code = codeIndexing
-	}
 	refusal := resp.NewError(code, string(in.Bytes()))
 	var searchable []int
 	for in.More() {
@@ -213,7 +207,7 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 		out.Int(outcomeRefusal)
 		out.String(refusal.Code)
 		out.String(refusal.Text)
-		if isUnfinished(err) && s.data.ClusterVersion.Current() >= clusterversion.V3 {
+		if isUnfinished(err) {
 			for _, number := range r.index.status.Load().searchable {
 				out.Int(number)
 			}
@@ -230,6 +224,9 @@ func (r *round) answerPeer() (body []byte, err error) {
 	if slots.Len() != r.partitions {
 		return nil, errRetry // one of the two nodes does not know of a split yet
 	}
+	if r.kind == rows.Obsolete {
+		return nil, errRetry // the sender is about to learn of cluster version 3
+	}
 	if err := r.start(slots); err != nil {
 		return nil, err
 	}
@@ -241,11 +238,6 @@ func (r *round) answerPeer() (body []byte, err error) {
 		return nil, err
 	}
 	body, err = r.answer()
-	// A node of 0.2.0 would pass the error to its client, instead of asking again.
-	mustWait := r.data.ClusterVersion.Current() < clusterversion.V3
-	for mustWait && isUnfinished(err) && timeutil.Sleep(r.ctx, retryDelay) {
-		body, err = r.answer()
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -59,22 +58,19 @@ type search struct {
 func (s *Service) newSearch(r *request.Request, client request.Client, a action) *search {
 	cmd := &r.Commands[0]
 	q := question{
-		action: a, database: r.Database, kind: s.kindOf(cmd.Spec),
+		action: a, database: r.Database, kind: kindOf(cmd.Spec),
 		args: resp.Words(cmd.Args[2:]),
 	}
 	return &search{Service: s, question: q, command: r, client: client, started: time.Now()}
 }
 
-func (s *Service) kindOf(spec *command.Spec) rows.Command {
+func kindOf(spec *command.Spec) rows.Command {
 	switch spec.Tag {
 	case command.TagFTHybrid:
 		return rows.Hybrid
 	case command.TagFTTagValues:
 		return rows.TagValues
 	case command.TagFTAggregate:
-		if s.data.ClusterVersion.Current() < clusterversion.V3 {
-			return rows.AggregateV2
-		}
 		return rows.Aggregate
 	}
 	return rows.Search

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -90,9 +89,6 @@ func (s *Service) wakeAll() {
 
 // reconcile builds the indexes that are defined, and frees those that are no longer needed. p has the definitions.
 func (s *Service) reconcile(p *partition.Partition) error {
-	if s.data.ClusterVersion.Current() < clusterversion.V2 {
-		return nil
-	}
 	s.retireSparse()
 	all, err := s.openAll(p)
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -181,9 +180,6 @@ func (a *Executor) verify(ctx context.Context) ([]byte, error) {
 func (a *Executor) checkVerifiable() error {
 	if len(a.Meta.View().Members) < 2 {
 		return wire.NewError(wire.Unsupported, "this is the only node, so the data has no other replicas")
-	}
-	if err := a.Meta.Version.Check("comparing and replacing replicas", clusterversion.V2); err != nil {
-		return wire.NewError(wire.Unsupported, err.Error())
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -19,11 +18,6 @@ type Scripts struct {
 
 var errScriptsUnconfirmed = wire.NewError(wire.Unavailable,
 	"this node cannot reach a majority of the nodes, which keep the scripts")
-
-// enabled reports whether the node belongs to a cluster that can store scripts.
-func (s *Scripts) enabled() bool {
-	return s.Network != nil && s.Meta.Version.Current() >= clusterversion.V2
-}
 
 // Source reads this node's replica.
 func (s *Scripts) Source(digest string) (source []byte, stored bool) {
@@ -45,7 +39,7 @@ func (s *Scripts) Flushes() uint64 {
 
 // Sync is a linearizable read of the meta group.
 func (s *Scripts) Sync(ctx context.Context) error {
-	if s.enabled() && !s.Meta.Sync(ctx, peers.CallTimeout) {
+	if s.Network != nil && !s.Meta.Sync(ctx, peers.CallTimeout) {
 		return errScriptsUnconfirmed
 	}
 	return nil
@@ -66,12 +60,13 @@ func (s *Scripts) Store(ctx context.Context, digest string, source []byte) (stor
 }
 
 // Flush always needs a log entry, because the nodes must also drop the scripts that only their caches have.
-func (s *Scripts) Flush(ctx context.Context) (stored bool, err error) {
-	return s.commit(ctx, &meta.FlushScripts{})
+func (s *Scripts) Flush(ctx context.Context) error {
+	_, err := s.commit(ctx, &meta.FlushScripts{})
+	return err
 }
 
 func (s *Scripts) commit(ctx context.Context, op meta.Op) (stored bool, err error) {
-	if !s.enabled() {
+	if s.Network == nil {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)

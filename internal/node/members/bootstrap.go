@@ -40,7 +40,7 @@ type clusterInfo struct {
 	Partitions int         `json:"partitions"`
 	Node       ring.NodeID `json:"node"`           // the answering node
 	Join       []string    `json:"join,omitempty"` // the --join list of a new node
-	// Version is the newest cluster version that a new node supports. Release 0.1.0 leaves it out.
+	// Version is the newest cluster version that a new node supports.
 	Version clusterversion.Version `json:"version,omitempty"`
 	// Import is the option --import of a new node, or the one with which the cluster was founded.
 	Import string `json:"import,omitempty"`
@@ -227,7 +227,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 			return info, nil
 		}
 		if err == nil {
-			s.common = min(s.common, max(info.Version, clusterversion.V1))
+			s.common = min(s.common, info.Version)
 			err = s.checkSeeds(info, addr, answered)
 		}
 		if ctx.Err() == nil || s.failed[i] == nil { // otherwise keep the earlier error, which is more helpful

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -80,8 +79,7 @@ func (s *Sentinel) View() *nodeapi.SentinelView {
 	return shown
 }
 
-// master returns the stored master. Until there is one, it returns the leader of the first partition, as
-// nodes of release 0.2.0 do.
+// master returns the stored master. Until there is one, it returns the leader of the first partition.
 func (s *Sentinel) master(view *meta.State) ring.NodeID {
 	stored := strings.TrimSuffix(view.Setting(metagroup.SettingSentinelMaster), afterFailure)
 	id, err := ring.ParseNodeID(stored)
@@ -90,8 +88,6 @@ func (s *Sentinel) master(view *meta.State) ring.NodeID {
 	}
 	return id
 }
-
-func storesMaster(view *meta.State) bool { return metagroup.AgreedVersion(view) >= clusterversion.V3 }
 
 func hasResigned(view *meta.State, m *meta.Member) bool {
 	return view.Setting(metagroup.SettingSentinelResigned) == strconv.FormatUint(m.Boot, 10)
@@ -155,7 +151,7 @@ func (s *Sentinel) Run(ctx context.Context) {
 			return
 		case <-s.Clock.Next(controlEvery):
 		}
-		if !storesMaster(s.Meta.View()) || !s.Dir.HadPeers() {
+		if !s.Dir.HadPeers() {
 			continue
 		}
 		notServing := s.WhyNotServing() != ""
@@ -203,18 +199,12 @@ func (s *Sentinel) Failover(ctx context.Context) (switched bool, err error) {
 	first := view.Group(uint64(partition.GroupID(0)))
 	for _, next := range s.successors(view) {
 		isVoter := func(r meta.Replica) bool { return r.Node == next && r.Role != meta.Learner }
-		mayLead := slices.ContainsFunc(first.Actual, isVoter)
-		if mayLead {
+		if slices.ContainsFunc(first.Actual, isVoter) {
 			if _, err = s.Transfer(ctx, 0, next); err != nil {
 				continue
 			}
 		}
-		if storesMaster(view) {
-			return true, s.store(ctx, metagroup.SettingSentinelMaster, next.String())
-		}
-		if mayLead {
-			return true, nil
-		}
+		return true, s.store(ctx, metagroup.SettingSentinelMaster, next.String())
 	}
 	return false, partition.WithStatus(err)
 }
@@ -223,7 +213,7 @@ func (s *Sentinel) Failover(ctx context.Context) (switched bool, err error) {
 func (s *Sentinel) Resign(ctx context.Context) (nameSuccessor func()) {
 	successor := func() string {
 		view := s.Meta.View()
-		if !storesMaster(view) || s.master(view) != s.Network.Self() {
+		if s.master(view) != s.Network.Self() {
 			return ""
 		}
 		if next := s.successors(view); len(next) > 0 && !s.declines(next[0]) {

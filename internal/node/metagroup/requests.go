@@ -131,5 +131,6 @@ func (r *Replica) checkVersion(op meta.Op) error {
 	if set, ok := op.(*meta.SetSetting); ok {
 		return r.Version.Check("the setting "+set.Key, newerSettings[set.Key])
 	}
-	return r.Version.Check("the command "+meta.OpName(op), meta.VersionOf(op))
+	name := meta.OpName(op)
+	return r.Version.Check("the command "+name, meta.NewerOps[name])
 }

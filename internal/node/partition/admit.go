@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -170,7 +169,7 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 }
 
 // tooLarge reports whether an entry exceeds MaxRecordBytes. Stored replies may add as much again,
-// because a script can both write and return a value of the largest size. From cluster version 3 on, only the
+// because a script can both write and return a value of the largest size. Only the
 // format limits the commit of a job, whose memory is reserved on all replicas: see transactions.Manager.ReserveMemory.
 func (w raftWriter) tooLarge(entry []byte) bool {
 	size := int64(len(entry))
@@ -178,7 +177,7 @@ func (w raftWriter) tooLarge(entry []byte) bool {
 	if size <= limit || limit <= 0 {
 		return false
 	}
-	if w.Commands.IsCommit(entry) && w.Version.Current() >= clusterversion.V3 {
+	if w.Commands.IsCommit(entry) {
 		const prepareBytes = 1 << 20 // for the other fields of a txn.Prepare
 		return size > wal.FormatRecordBytes-prepareBytes
 	}

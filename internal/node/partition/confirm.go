@@ -40,7 +40,7 @@ func (s *Set) Confirm(ctx context.Context, slots ring.SlotSet, sync bool) (confi
 }
 
 // describeReplica returns the role of a replica that has passed its barrier. A leader also counts the
-// acknowledgements of its followers, because those of release 0.1.0 cannot answer for themselves. An
+// acknowledgements of its followers, which may be slow to reply for themselves. An
 // acknowledgement does not prove a sync.
 func (s *Set) describeReplica(group uint32, sync bool) (c wire.Confirmation) {
 	s.raftLoop.DoAndWait(func() {

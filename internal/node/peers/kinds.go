@@ -42,15 +42,10 @@ const (
 	CallEntryMemory     = 29 // reserve memory for large entries, or release it
 )
 
-// The cluster version of each kind that is newer than version 1. Read only.
+// The cluster version of each kind that is newer than clusterversion.Oldest. Read only.
 var (
-	newerFrames = [256]clusterversion.Version{
-		FrameStarts: clusterversion.V2, FrameUnreachable: clusterversion.V2, FrameBrokenLink: clusterversion.V2,
-		FrameProbe: clusterversion.V3, FrameProof: clusterversion.V3,
-	}
-	newerCalls = [256]clusterversion.Version{
-		CallHash: clusterversion.V2, CallSnapshotRoom: clusterversion.V3, CallEntryMemory: clusterversion.V3,
-	}
+	newerFrames = [256]clusterversion.Version{}
+	newerCalls  = [256]clusterversion.Version{}
 )
 
 // Flags that a node reports about itself, as 16 bits.
@@ -63,7 +58,7 @@ const (
 	MemoryStep    = 15 << StepShift
 	RepliesFull   = 1 << 8 // it has no memory for large stored replies
 	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold
-	// NotServing is Own.NotServing, from cluster version 3 on. In Own, this bit is a flag that is never sent.
+	// NotServing is Own.NotServing. In Own, this bit is a flag that is never sent.
 	NotServing = 1 << 10
 	// ReadsAtLeader is Own.ReadsAtLeader, in the same way.
 	ReadsAtLeader = 1 << 11

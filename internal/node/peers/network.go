@@ -233,9 +233,6 @@ func (n *Network) AdvertiseSentinel(addr string) { n.self.SentinelAddr = addr }
 func (n *Network) Describe() meta.Describe {
 	d := n.self
 	d.PeerAddr = cmp.Or(d.PeerAddr, d.Addr)
-	if d.SentinelAddr != "" && metagroup.AgreedVersion(n.meta.View()) < clusterversion.V3 {
-		d.SentinelAddr = "" // older nodes refuse an unknown field
-	}
 	return d
 }
 
@@ -343,7 +340,7 @@ func (d dispatcher) running() bool { return d.ready() || d.joining() }
 
 func (d dispatcher) Frame(from ring.NodeID, frame []byte) {
 	d.states.recordContact(from)
-	if len(frame) == 0 || d.Trust.refusesFrame(from, frame[0]) {
+	if len(frame) == 0 {
 		return
 	}
 	kind := frame[0]

@@ -90,14 +90,12 @@ func (p *prober) probe(group uint32) bool {
 	if leader.IsZero() || (isRemote && p.states.Silent(leader)) {
 		return false
 	}
-	if isRemote && p.Network.Supports(leader, newerFrames[FrameProbe]) {
+	if isRemote {
 		frame := le.AppendUint32([]byte{FrameProbe}, group)
 		frame = le.AppendUint64(frame, p.Network.self.Boot)
 		frame = le.AppendUint64(frame, uint64(startedAt))
 		return p.Network.SendUrgent(leader, frame)
 	}
-	// A leader of release 0.2.0 gets Raft's ReadIndex instead. That needs a replica here, and costs a message to
-	// each other replica.
 	return p.Loop.Host().Read(group, onSuccess(func() { p.recordProof(startedAt) }), false)
 }
 

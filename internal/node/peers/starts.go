@@ -86,7 +86,7 @@ func startsFrame(history []mark) []byte {
 	return append([]byte{FrameStarts}, body...)
 }
 
-// greeting is transport.Options.Greeting. Release 0.1.0 ignores the frame.
+// greeting is transport.Options.Greeting.
 func (s *Starts) greeting() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()

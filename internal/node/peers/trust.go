@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -26,8 +24,7 @@ import (
 //  2. After a change, a node calls each peer with which it has connections. A call is a new connection.
 //  3. If a peer's users expire before that succeeds, the node closes all connections with the peer.
 //
-// None of this needs a disk, the Raft loop or a majority. A node of 0.2.0 gets users only from the log. So it keeps
-// its Raft messages, and loses only its requests and transactions. See docs/decisions/0122.
+// None of this needs a disk, the Raft loop or a majority. See docs/decisions/0122.
 
 const (
 	// trustInterval is the time between two checks of the peers.
@@ -75,31 +72,10 @@ func (t *Trust) recordRevision(peer ring.NodeID, revision uint64) {
 	t.revisions[peer] = max(t.revisions[peer], revision)
 }
 
-// needsLog reports whether a peer may be too old to take users from a connection.
-func (t *Trust) needsLog(peer ring.NodeID) bool { return !t.Network.Supports(peer, clusterversion.V3) }
-
-// lagsInLog reports whether the users of such a peer have expired. It can confirm only the revisions in this node's log.
-func (t *Trust) lagsInLog(peer ring.NodeID) bool {
-	view := t.Meta.View()
-	revision := t.revisionOf(peer)
-	return view != nil && revision < view.UsersRevision && t.users.Expired(revision)
-}
-
-// refusesFrame reports whether a frame acts for the clients of an outdated node of 0.2.0. t may be nil.
-func (t *Trust) refusesFrame(from ring.NodeID, kind uint8) bool {
-	return kind == FrameExchange && t != nil && t.needsLog(from) && t.lagsInLog(from)
-}
-
 // introduce is transport.Options.Introduce.
 func (t *Trust) introduce(in transport.Introduction) error {
 	if view := t.Meta.View(); view != nil && view.Tombstoned(in.Peer) {
 		return errors.New("the node was removed from the cluster")
-	}
-	if in.Version < clusterversion.V3 {
-		if in.Requests && t.lagsInLog(in.Peer) {
-			return errors.New("the node has not confirmed the current users: check its disk and its network")
-		}
-		return nil
 	}
 	own := t.users.Newest()
 	other, err := t.swap(in, own.For(own.Revision))
@@ -132,20 +108,11 @@ func (t *Trust) swap(in transport.Introduction, own wire.UsersUpdate) (other wir
 	return other, nil
 }
 
-// call makes one attempt to get a peer's confirmation of the users. For all but an old peer, the handshake of the
-// call is enough.
+// call makes one attempt to get a peer's confirmation of the users. The handshake of the call does the work.
 func (t *Trust) call(ctx context.Context, peer ring.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
-	var index, revision uint64
-	if view := t.Meta.View(); view != nil && t.needsLog(peer) {
-		index = view.Index
-		revision = view.UsersRevision
-	}
-	_, err := t.Network.CallNode(ctx, peer, CallCatchUp, strconv.AppendUint(nil, index, 10))
-	if err == nil {
-		t.recordRevision(peer, revision)
-	}
+	_, err := t.Network.CallNode(ctx, peer, CallCatchUp, []byte("0"))
 	return err
 }
 
@@ -162,38 +129,18 @@ func (t *Trust) Run(ctx context.Context) {
 		case <-t.Clock.Next(trustInterval):
 		}
 		newest := t.users.Newest().Revision
-		for _, peer := range t.watched(view) {
+		for _, peer := range t.Network.Introduced() { // the others get the users with their next connection
 			switch {
 			case view.Tombstoned(peer):
-				t.Network.Disconnect(peer, false)
+				t.Network.Disconnect(peer)
 			case t.revisionOf(peer) < newest:
-				t.disconnectIfExpired(peer)
+				if t.users.Expired(t.revisionOf(peer)) && t.Network.Disconnect(peer) {
+					t.Logger.Warn("a node has not confirmed a change of the users, and is disconnected until it does",
+						"peer", t.Meta.NameOf(peer))
+				}
 				t.startCall(ctx, &calls, peer)
 			}
 		}
-	}
-}
-
-// watched returns the peers that must confirm each change. The others get the users with their next connection.
-func (t *Trust) watched(view *meta.State) []ring.NodeID {
-	peers := t.Network.Introduced()
-	for _, m := range view.Members {
-		if m.ID != t.Network.Self() && m.Up() && t.needsLog(m.ID) && !slices.Contains(peers, m.ID) {
-			peers = append(peers, m.ID)
-		}
-	}
-	return peers
-}
-
-func (t *Trust) disconnectIfExpired(peer ring.NodeID) {
-	expired := t.users.Expired(t.revisionOf(peer))
-	needsLog := t.needsLog(peer)
-	if needsLog {
-		expired = t.lagsInLog(peer)
-	}
-	if expired && t.Network.Disconnect(peer, needsLog) {
-		t.Logger.Warn("a node has not confirmed a change of the users, and is disconnected until it does",
-			"peer", t.Meta.NameOf(peer))
 	}
 }
 

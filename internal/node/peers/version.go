@@ -16,12 +16,12 @@ import (
 
 // RaiseVersion returns the command that stores a higher version of the peer protocol, if all members
 // support one; otherwise nil. The version of a member that this node has not heard from since its start
-// is unknown.
+// is unknown. The result is at least clusterversion.Oldest, because this node already uses that version.
 func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 	all := n.NewestVersion
 	for i := range view.Members {
 		if m := &view.Members[i]; m.ID != n.self.ID && m.State != meta.Removed {
-			all = min(all, n.Version(m.ID))
+			all = min(all, max(n.Version(m.ID), clusterversion.Oldest))
 		}
 	}
 	if all <= metagroup.AgreedVersion(view) {

@@ -12,18 +12,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-func TestKinds_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
+func TestKinds_EachOneThatRelease030LacksHasAVersion(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "kinds.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, kinds := range []struct {
 		prefix string
-		first  []int // the kinds of release 0.1.0; never change them
+		first  []int // the kinds of release 0.3.0
 		newer  *[256]clusterversion.Version
 	}{
-		{"Frame", []int{1, 2, 3, 4, 8, 9}, &newerFrames},
-		{"Call", []int{1, 2, 3, 4, 5, 6, 9, 10, 11, 12, 13, 16, 17, 20}, &newerCalls},
+		{"Frame", []int{1, 2, 3, 4, 8, 9, 12, 14, 15, 20, 21}, &newerFrames},
+		{"Call", []int{1, 2, 3, 4, 5, 6, 9, 10, 11, 12, 13, 16, 17, 20, 21, 26, 29}, &newerCalls},
 	} {
 		found := 0
 		ast.Inspect(file, func(n ast.Node) bool {
@@ -33,7 +33,7 @@ func TestKinds_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
 			}
 			found++
 			kind, _ := strconv.Atoi(spec.Values[0].(*ast.BasicLit).Value)
-			if slices.Contains(kinds.first, kind) == (kinds.newer[kind] > clusterversion.V1) {
+			if slices.Contains(kinds.first, kind) == (kinds.newer[kind] > clusterversion.Oldest) {
 				t.Errorf("%s has version %d: list exactly the new kinds in newer%ss",
 					spec.Names[0], kinds.newer[kind], kinds.prefix)
 			}

@@ -40,7 +40,7 @@ func (s *Sender) sendIfItFits(what raftgroup.SendSnapshot, optional bool) error 
 	if what.Group == raftgroup.MetaGroup {
 		return s.send(what)
 	}
-	// A follower that cannot answer, such as one of 0.2.0, gets the snapshots that Raft needs.
+	// A follower that does not reply gets the snapshots that Raft needs.
 	reply := roomReply{Send: !optional}
 	p := s.store.Partitions.OfGroup(what.Group)
 	if !p.Stalled() {

@@ -60,8 +60,8 @@ func (e *entryMemory) release(id string) {
 	}
 }
 
-// ReserveMemory reserves memory for the parts on all other nodes with their replicas. A node that does not answer,
-// or is too old for the call, cannot stop the write. Call release after the commit, and also after an error.
+// ReserveMemory reserves memory for the parts on all other nodes with their replicas. A node that does not reply
+// cannot stop the write. Call release after the commit, and also after an error.
 func (m *Manager) ReserveMemory(ctx context.Context, parts []partition.Part) (release func(), err error) {
 	shares := map[ring.NodeID]int{}
 	for _, part := range parts {

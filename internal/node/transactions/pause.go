@@ -18,7 +18,6 @@ const maxPause = 200 * time.Millisecond
 
 // Pause returns when the coordinator has committed its running batches, and holds back new ones. The pause ends when
 // Resume has been called for the given number of partitions, or after maxPause. owner must be unique in the cluster.
-// It needs cluster version 2.
 func (m *Manager) Pause(ctx context.Context, owner uint64, partitions int) error {
 	call := m.Exchange.Start(pauseRequest(exchange.Pause, owner, partitions))
 	defer call.Drop()

@@ -7,11 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
@@ -52,7 +50,7 @@ func (c *Coordinator) active(ctx context.Context) bool {
 func (c *Coordinator) step(ctx context.Context) bool {
 	view := c.Meta.View()
 	now := c.Hasher.Partitions.Now()
-	if metagroup.AgreedVersion(view) < clusterversion.V2 || len(view.Members) < 2 {
+	if len(view.Members) < 2 {
 		return false
 	}
 	if number, ok := nextPartition(view, now); ok {

@@ -25,8 +25,6 @@
 // continues it. A single partition is compared again when a differing replica has left it, and
 // when a replica was not checked.
 //
-// Nothing happens before cluster version 2, because older nodes do not know the marker.
-//
 // # Invariants
 //
 //   - A node has at most one view for this package: a new marker cancels the previous hash.

@@ -427,7 +427,7 @@ type ClusterStatus struct {
 	Epoch     uint64 `json:"epoch"`
 	Paused    bool   `json:"paused"`   // no replicas are moved
 	Replicas  int    `json:"replicas"` // desired replicas of each partition
-	// MinReplicas is the number of voters that a partition needs for writes; 0: the node runs release 0.1.0.
+	// MinReplicas is the number of voters that a partition needs for writes.
 	MinReplicas int `json:"min_replicas,omitempty"`
 	// Forming is the number of voters that each group of a new cluster needs before the first write; 0: it has them.
 	Forming int `json:"forming,omitempty"`

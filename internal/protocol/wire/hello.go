@@ -37,16 +37,14 @@ const (
 	// FeatureSessions: the server supports sessions (FlagSession), so that a repeated write takes effect
 	// only once.
 	FeatureSessions Features = 1 << 1
-	// FeatureTimeLimit: the server knows FlagTimeLimit.
-	FeatureTimeLimit Features = 1 << 2
-	// FeaturePublisher: the server knows FlagPublisher.
-	FeaturePublisher Features = 1 << 3
-	// FeatureReplyLimit: the server knows FlagReplyLimit.
-	FeatureReplyLimit Features = 1 << 4
-	// FeatureHandover: the server knows FlagHandover.
-	FeatureHandover Features = 1 << 5
+	// FeatureRequestFlags: the server knows FlagTimeLimit, FlagPublisher, FlagReplyLimit and FlagHandover,
+	// one bit each. Every server since 0.3.0 knows all four, but older clients check before they use one.
+	FeatureRequestFlags Features = 0b1111 << 2
 	// FeatureFlushSessions: FLUSH may have a session, too. Other servers ignore it, and would flush again.
 	FeatureFlushSessions Features = 1 << 6
+
+	// AllFeatures are the features that this build supports.
+	AllFeatures = FeatureFlushSessions<<1 - 1
 )
 
 // ClientHello is the first message of a client.

@@ -8,10 +8,9 @@ const RouterName = "vega-router"
 type RouterPoll struct {
 	// Router names one run of the router's process. Without it, the node answers immediately. With RouterID, the
 	// request is then the first one of a connection, and gets the users. Otherwise another node asks which routers
-	// poll this one, and the reply is a JSON list of their names. A node of 0.2.0 sends that list in both cases.
+	// poll this one, and the reply is a JSON list of their names.
 	Router string `json:"router"`
 	// RouterID is the same on all connections of the process, and UsersRevision is the newest one that it has.
-	// A router of 0.2.0 sends neither.
 	RouterID      string `json:"router_id,omitempty"`
 	UsersRevision uint64 `json:"users_revision,omitempty"`
 	// Leaving is set in the last poll of a router that stops.

@@ -103,7 +103,7 @@ func (c *cluster) charge(bytes int) error {
 	return nil
 }
 
-var commands = map[string]Command{"AGGREGATE": Aggregate, "V2": AggregateV2, "HYBRID": Hybrid, "TAGVALS": TagValues}
+var commands = map[string]Command{"AGGREGATE": Aggregate, "HYBRID": Hybrid, "TAGVALS": TagValues}
 
 // execute runs SEARCH or one of commands. The results of all nodes but the first are encoded and decoded.
 func (c *cluster) execute(w *resp.Writer, args [][]byte) error {

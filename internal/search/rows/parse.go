@@ -22,9 +22,8 @@ type Command int
 // The commands.
 const (
 	Search Command = iota
-	// AggregateV2 is FT.AGGREGATE in cluster version 2, where all nodes must plan it as release 0.2.0 does: each
-	// LIMIT cuts the rows where it stands, and WITHCURSOR returns all rows.
-	AggregateV2
+	// Obsolete was FT.AGGREGATE in cluster version 2, which planned LIMIT differently. Do not pass it to Parse.
+	Obsolete
 	Aggregate
 	Hybrid
 	TagValues
@@ -243,9 +242,7 @@ func (p *parser) addLimit(offset, limit int) {
 	if p.lastLimit != nil {
 		p.steps[p.lastLimit.position] = func() {}
 	}
-	if p.command != AggregateV2 {
-		p.lastLimit = &limitStep{len(p.steps), offset, limit}
-	}
+	p.lastLimit = &limitStep{len(p.steps), offset, limit}
 	p.steps = append(p.steps, func() { p.planLimit(offset, limit) })
 }
 

@@ -43,10 +43,8 @@ var examples = []struct{ command, want string }{
 	{"AGGREGATE * LIMIT 0 1 SORTBY 1 @price LIMIT 1 2", "[5 [price 1.5] [price 4]]"},
 	{"AGGREGATE * SORTBY 1 @price LIMIT 0 2 SORTBY 2 @price DESC", "[2 [price 1.5] [price 1]]"},
 	{"AGGREGATE * LIMIT 0 2 GROUPBY 1 @colour LIMIT 0 1 SORTBY 2 @colour DESC", "[2 [colour yellow]]"},
-	{"V2 * LIMIT 0 2 SORTBY 2 @price DESC", "[2 [price 1.5] [price 1]]"},
 	{"TAGVALS colour", "[brown red yellow]"},
 	{"AGGREGATE apple LOAD * APPLY @price+1 AS price", "[1 [price 2.5 name apple colour Red uses pie,juice]]"},
-	{"V2 apple|date LOAD 1 name WITHCURSOR COUNT 1", "[[2 [name apple] [name date]] 0]"},
 	{
 		"AGGREGATE * GROUPBY 1 @colour REDUCE AVG 1 @price AS p SORTBY 1 @colour",
 		"[4 [colour brown p 4] [colour red p 2.75] [colour yellow p 1] [colour nil p nan]]",

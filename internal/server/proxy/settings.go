@@ -3,7 +3,6 @@ package proxy
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -34,16 +33,9 @@ type Member struct {
 	via Client
 }
 
-// ErrNeedsUpgrade is the error of Member.Forward if the node's release does not know the request.
-var ErrNeedsUpgrade = wire.NewError(wire.Unsupported, "it needs an upgrade for this command")
-
 // Forward sends a request to the node, and returns the body of its reply. It makes one attempt.
 func (m Member) Forward(ctx context.Context, req *wire.Request) ([]byte, error) {
-	reply, err := m.via.ForwardTo(ctx, m.ID, req)
-	if errors.Is(err, client.ErrUnsupported) {
-		err = ErrNeedsUpgrade
-	}
-	return reply, err
+	return m.via.ForwardTo(ctx, m.ID, req)
 }
 
 // Members returns the nodes, including those that are down. The first call connects to the cluster.

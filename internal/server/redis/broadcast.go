@@ -141,7 +141,8 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 		c.here(s, w, args)
 	case c.oneClient && s.succeedsHere(ctx, args):
 		w.Int(1)
-	case !s.HasNode() && c.reach&nodesOnly == 0 && s.delegate(ctx, w, args):
+	case !s.HasNode() && c.reach&nodesOnly == 0:
+		s.delegate(ctx, w, args)
 	case c.everywhere != nil:
 		c.everywhere(ctx, s, w, args)
 	default:
@@ -160,21 +161,17 @@ func (s *Service) succeedsHere(ctx context.Context, args [][]byte) bool {
 	return string(reply) == ":1\r\n"
 }
 
-// delegate lets a node broadcast a router's command. It returns false if that node runs 0.1.0, which cannot.
-func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) bool {
+// delegate lets a node broadcast a router's command.
+func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) {
 	req := commandRequest(w.Proto, args)
 	req.OpFlags = wire.CommandToAll
 	var reply wire.Response
 	err := s.Cluster.Forward(ctx, proxy.AnyPartition, req, &reply)
-	if err == nil && reply.Status == wire.Unsupported {
-		return false
-	}
 	if err := cmp.Or(err, reply.Err()); err != nil {
 		proxy.WriteError(w, err)
 	} else {
 		w.Raw(reply.Body)
 	}
-	return true
 }
 
 // recipient is a process that gets a broadcast.
@@ -222,8 +219,8 @@ func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire
 	}()
 	for {
 		reply, err := node.Forward(ctx, req)
-		if err == nil || err == proxy.ErrNeedsUpgrade {
-			return reply, err
+		if err == nil {
+			return reply, nil
 		}
 		if timeutil.Sleep(ctx, pollRetry) {
 			continue

@@ -33,10 +33,7 @@ func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]by
 		request.WriteError(w, request.ScriptError(err))
 		return
 	}
-	stored := false
-	if s.HasNode() {
-		stored, err = s.Local.Scripts.Store(ctx, loaded.Digest(), bytes.Clone(args[2]))
-	}
+	stored, err := s.Local.Scripts.Store(ctx, loaded.Digest(), bytes.Clone(args[2]))
 	if err != nil {
 		proxy.WriteError(w, err)
 		return
@@ -59,25 +56,18 @@ func flushScripts(s *Service, w *resp.Writer, args [][]byte) {
 	w.OK()
 }
 
-// flushEverywhere executes SCRIPT FLUSH. If the cluster has stored it, a process that is down empties its cache
+// flushEverywhere executes SCRIPT FLUSH. A process that is down empties its cache
 // when it returns: see script.Options.Flushes.
 func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	if request.CheckFlush(args[1:]) != nil {
 		w.Error(errFlushOption)
 		return
 	}
-	to := evenIfDown
-	if s.HasNode() {
-		stored, err := s.Local.Scripts.Flush(ctx)
-		if err != nil {
-			proxy.WriteError(w, err)
-			return
-		}
-		if stored || !s.HasProxy() {
-			to = 0
-		}
+	if err := s.Local.Scripts.Flush(ctx); err != nil {
+		proxy.WriteError(w, err)
+		return
 	}
-	_, err := s.askAll(ctx, 2, args, to)
+	_, err := s.askAll(ctx, 2, args, 0)
 	writeOKOr(w, err)
 }
 

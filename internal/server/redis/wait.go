@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -114,7 +113,7 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	s.signalMissedEvents()
 	s.shared.BlockedClients.Add(1)
 	reply := s.async(cmd.spec, func(_ context.Context, out *resp.Writer) error {
-		err := s.service.pollCopies(ctx, w)
+		s.service.pollCopies(ctx, w)
 		cancel()
 		s.copyWait.Store(nil)
 		s.shared.BlockedClients.Add(-1)
@@ -126,8 +125,6 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 		case w.interruptedBy(eventCutOff):
 			return errCutOff
 		case w.interruptedBy(eventHungUp): // as in Redis, there is no reply, and later input is not executed
-		case err != nil:
-			return resp.Err(err.Error())
 		case w.sync:
 			out.List(w.got.leader, w.got.replicas)
 		default:
@@ -143,10 +140,7 @@ const firstRoundTimeout = 100 * time.Millisecond
 
 // pollCopies asks the nodes in rounds until w is satisfied or ctx ends. The first round ignores ctx,
 // so that even the shortest wait counts the copies. Later rounds give slow nodes more time.
-//
-// Nodes of release 0.1.0 confirm nothing. So a wait without a timeout ends with an error after a few
-// rounds, instead of lasting until the end of an upgrade.
-func (s *Service) pollCopies(ctx context.Context, w *copyWait) error {
+func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 	body := (&wire.AdminRequest{Op: wire.AdminConfirm, Slots: uint64(w.slots), Sync: w.sync}).Append(nil)
 	parent := s.Ctx
 	for limit := firstRoundTimeout; ; limit = min(2*limit, wire.ConfirmTimeout) {
@@ -155,19 +149,14 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) error {
 		cancel()
 		w.got = copies{max(w.got.leader, got.leader), max(w.got.replicas, got.replicas)}
 		if w.satisfied() || !timeutil.Sleep(ctx, limit/8) {
-			return nil
-		}
-		if w.timeout == 0 && limit == wire.ConfirmTimeout && s.HasProxy() {
-			if err := s.Cluster.Version().Check("counting these copies", clusterversion.V2); err != nil {
-				return err
-			}
+			return
 		}
 		parent = ctx
 	}
 }
 
-// askAllNodes returns the replies to an administrative request. A node that fails or does not know the
-// request has confirmed nothing, so errors do not matter.
+// askAllNodes returns the replies to an administrative request. A node that fails
+// has confirmed nothing, so errors do not matter.
 func (s *Service) askAllNodes(ctx context.Context, body []byte) [][]byte {
 	if !s.HasProxy() {
 		reply, _ := s.Local.Admin.Execute(ctx, body)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -75,10 +74,6 @@ func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.Sl
 	return all, nil
 }
 
-// lagTimeout is how long a router waits for a node whose log lacks the newest users. A router of 0.2.0 has no
-// other source of users, and must soon ask another node.
-const lagTimeout = 200 * time.Millisecond
-
 // adminUsers executes the operation users. The reply has the current users of the cluster, also if this
 // node was lagging: routers rely on that.
 func adminUsers(
@@ -89,10 +84,6 @@ func adminUsers(
 		return reply, auth.ErrLoading
 	case r.Document != "":
 		reply.Changed, err = users.Replace(ctx, by, r.Document)
-	case r.Seen != "" && users.Lags():
-		soon, cancel := context.WithTimeout(ctx, lagTimeout)
-		defer cancel()
-		err = users.Sync(soon)
 	default:
 		err = users.Sync(ctx)
 	}

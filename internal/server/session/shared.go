@@ -201,7 +201,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 
 // firstClientID returns the number from which a process of a cluster counts its clients. It is random, so that
 // ids are unique without coordination, even before a node has found its cluster, and after a restart. Ids stay below
-// 2^53, so they are exact in JavaScript and Lua. Standalone nodes and those of 0.1.0 count from 1.
+// 2^53, so they are exact in JavaScript and Lua. Standalone nodes count from 1.
 func firstClientID() uint64 {
 	const lowest, choices = 1 << 48, 1 << 52
 	return lowest + rand.Uint64N(choices)
