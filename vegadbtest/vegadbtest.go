@@ -13,17 +13,18 @@ import (
 // stopWithin is the time limit for stopping a node at the end of a test.
 const stopWithin = 10 * time.Second
 
-// nodePartitions are those of an in-memory node, so that a test meets the partitions of a cluster that has grown.
-const nodePartitions = 12
+// simulatedPartitions is the number of partitions of an in-memory node in VegaDB's own simulated tests, which
+// must also cover requests across partitions.
+const simulatedPartitions = 12
 
 // Start runs an in-memory node on a free loopback port, without the admin API, and stops it when the test
 // ends. options may change its configuration. For a durable node, set InMemory to false and DataDir to
-// t.TempDir(). An in-memory node has 12 partitions unless options set a number.
+// t.TempDir(). Like any standalone node, it has one partition unless options set a number.
 func Start(t testing.TB, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	cfg := configuration(t, options)
-	if cfg.InMemory && cfg.Partitions == 0 {
-		cfg.Partitions = nodePartitions
+	if testnet.IsAssigned(t) && cfg.InMemory && cfg.Partitions == 0 {
+		cfg.Partitions = simulatedPartitions
 	}
 	node, err := vegadb.Start(cfg)
 	if err != nil {

@@ -5,7 +5,6 @@ package app_test
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -35,8 +34,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	c.Want("+OK", "CLIENT SETINFO lib-name x")
 	c.Want(len(types.Table().All()), "COMMAND COUNT")
 	c.Want([]any{"a", "b"}, "COMMAND GETKEYS mset a 1 b 2")
-	c.Want(12182, "CLUSTER KEYSLOT foo")
-	c.Want(r.Facts().Router.ID+"00000000", "CLUSTER MYID")
+	c.Want("-ERR This instance has cluster support disabled", "CLUSTER SLOTS")
 	c.Want([]any{"maxclients", "10000"}, "CONFIG GET maxclients")
 	c.Want("-ERR the settings of a router can only be changed at its start: see vega-router --help",
 		"CONFIG SET maxclients 5")
@@ -46,7 +44,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	c.Want("-ERR wrong number of arguments for 'get' command", "GET")
 	for line, want := range map[string]string{
 		"CLIENT LIST": "name=me", "CLIENT INFO": "lib-name=x", "INFO": "cluster_partitions:16", "INFO commandstats": "cmdstat_ping:calls=3",
-		"INFO everything": "vegadb_role:router", "CLUSTER INFO": "cluster_state:ok", "CLUSTER NODES": "connected 0-16383",
+		"INFO everything": "vegadb_program:router", "INFO server": "cluster_id:fake",
 		"TIME": "[", "CLIENT HELP": "SETNAME", "HELLO 3": "proto 3",
 	} {
 		c.Send(line)
@@ -62,21 +60,6 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	}
 	c.Want("+OK", "QUIT")
 	c.WantClosed()
-}
-
-// Cluster-aware clients go to the address that they came to.
-func TestRouter_AppearsAsOneNodeWithEverySlot(t *testing.T) {
-	r := startRouter(t, newFakeProxyClient(t))
-	c := r.dial()
-	host, port, _ := strings.Cut(r.Addr(), ":")
-	portNumber, _ := strconv.Atoi(port)
-	node := []any{host, portNumber, r.Facts().Router.ID + "00000000", []any{}}
-	c.Want([]any{[]any{0, 16383, node}}, "CLUSTER SLOTS")
-	c.Send("CLUSTER SHARDS")
-	if got := c.Next(); !strings.Contains(got, "[0 16383]") || !strings.Contains(got, "endpoint "+host) ||
-		!strings.Contains(got, "port "+port) {
-		t.Errorf("CLUSTER SHARDS = %q, want all slots at the router's address", got)
-	}
 }
 
 // A command that is added to the table must not be answered with silence.

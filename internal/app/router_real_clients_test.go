@@ -30,9 +30,6 @@ func testGoRedis(t *testing.T, r *testRouter) {
 		"RESP3": func() redis.UniversalClient {
 			return redis.NewClient(&redis.Options{Addr: r.Addr(), Protocol: 3, MaxRetries: -1, ReadTimeout: waitLimit})
 		},
-		"cluster": func() redis.UniversalClient {
-			return redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{r.Addr()}, MaxRetries: -1, ReadTimeout: waitLimit})
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := open()

@@ -24,9 +24,9 @@ const absentNames = `
 // absentModules are what the commands of the modules in Redis 8 begin with.
 const absentModules = "_ft cf cms ft search tdigest timeseries topk ts"
 
-// isAbsent reports whether a name in lower case is such a command or category, or one with a first
-// argument. Example: debug|sleep.
-func isAbsent(name string) bool {
+// IsAbsent reports whether a name in lower case is a command or category of Redis that VegaDB lacks, or such a
+// command with a first argument. Example: debug|sleep.
+func IsAbsent(name string) bool {
 	names := strings.Fields(absentNames)
 	container, _, _ := strings.Cut(name, "|")
 	module, _, inModule := strings.Cut(name, ".")

@@ -158,7 +158,7 @@ func (e *editor) applyToCommands(s *selector, rule string) error {
 	} else {
 		err = e.putCommand(s, name, allow)
 	}
-	if err == errUnknown && (e.anyName || isAbsent(name)) {
+	if err == errUnknown && (e.anyName || IsAbsent(name)) {
 		err = nil
 	}
 	if err != nil {

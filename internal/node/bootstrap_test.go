@@ -37,19 +37,17 @@ func seeded(t *testing.T, addr string, seeds []string) Options {
 	return o
 }
 
-// Nodes with peers start with one partition, regardless of their number of CPUs.
+// Nodes with peers start with one partition.
 func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cpus := []int{64, 16, 2}
-		addrs := freeAddrs(t, len(cpus))
+		addrs := freeAddrs(t, 3)
 		nodes := make([]*Node, len(addrs))
 		var all sync.WaitGroup
 		for i, addr := range addrs {
 			all.Go(func() {
 				o := seeded(t, addr, addrs)
 				o.Partitions = 0
-				o.CPUs = cpus[i]
 				n, err := Open(o)
 				if err != nil {
 					t.Errorf("node %d: %v", i, err)

@@ -5,6 +5,7 @@ package node
 import (
 	"context"
 	"errors"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -180,15 +181,15 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 }
 
 func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // the default must not depend on it
 	disk := vfs.NewMem()
 	for _, tc := range []struct {
 		dir        string
 		want, have int
-	}{{"new", 0, 16}, {"chosen", 7, 7}, {"chosen", 0, 7}, {"", 0, 16}, {"", 3, 3}} {
+	}{{"new", 0, 1}, {"chosen", 7, 7}, {"chosen", 0, 7}, {"", 0, 1}, {"", 3, 3}} {
 		o := smallOptions(disk, wal.Always)
 		o.Dir = tc.dir
 		o.Partitions = tc.want
-		o.CPUs = 64
 		n := open(t, o)
 		if got := len(n.set.Present()); got != tc.have {
 			t.Errorf("%q with %d: %d partitions, want %d", tc.dir, tc.want, got, tc.have)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"runtime"
 	"strings"
 	"time"
 
@@ -66,7 +65,6 @@ type Options struct {
 	// with automatic splits.
 	Partitions int
 
-	CPUs       int // sets the default number of partitions; 0: GOMAXPROCS
 	Durability wal.SyncPolicy
 
 	Budget *footprint.Budget // the memory of the process; nil: no limit
@@ -163,7 +161,6 @@ func withDefaults(o Options) Options {
 		o.Rand = rand.Reader
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	o.CPUs = cmp.Or(o.CPUs, runtime.GOMAXPROCS(0))
 	if o.Partitions == 0 && o.Dir == "" {
 		o.Partitions = o.defaultPartitions()
 	}
@@ -175,22 +172,13 @@ func withDefaults(o Options) Options {
 	return o
 }
 
-const (
-	// severalPartitions is the default for a node that needs several and cannot split.
-	severalPartitions = 16
-	// onePartitionCPUs is the most CPUs for which the lock of one partition is enough.
-	onePartitionCPUs = 8
-)
-
-// defaultPartitions returns the number of partitions with which a new node or cluster starts: one, because that is
-// fastest, unless it cannot split when it needs more. See docs/decisions/0069.
+// defaultPartitions returns the number of partitions with which a new node or cluster starts. It never depends on
+// the machine, because the number affects results such as the order of the change feed. One partition is fastest,
+// but a cluster without replication cannot split, and needs several to use more nodes. See docs/decisions/0069.
 func (o *Options) defaultPartitions() int {
-	several := o.CPUs > onePartitionCPUs
-	if o.hasPeerAddr() {
-		several = o.Cluster.Replicas == 1
-	}
-	if several {
-		return severalPartitions
+	const unreplicatedPartitions = 16
+	if o.hasPeerAddr() && o.Cluster.Replicas == 1 {
+		return unreplicatedPartitions
 	}
 	return 1
 }

@@ -91,7 +91,6 @@ func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 			return nil
 		})
 		o := importing(disk, file)
-		o.CPUs = 1
 		want, err := load(t, o)
 		if err != nil || strings.Count(want, "key") != 150 {
 			t.Fatalf("%d keys, %v", strings.Count(want, "key"), err)

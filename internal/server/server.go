@@ -244,4 +244,7 @@ func (h engineHost) Publish(
 }
 
 // Paused reports whether CLIENT PAUSE is in effect.
-func (s *Server) Paused() bool { return s.redis.Paused() }
+func (s *Server) Paused() bool {
+	active, _ := s.Pause.State()
+	return active
+}

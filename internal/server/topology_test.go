@@ -23,7 +23,8 @@ var nodeIDs = [3]string{strings.Repeat("a", 32), strings.Repeat("b", 32), string
 func threeNodes(partitions int) wire.Topology {
 	t := wire.Topology{Epoch: 7, ClusterID: strings.Repeat("f", 32)}
 	for i, id := range nodeIDs {
-		t.Nodes = append(t.Nodes, wire.TopologyNode{ID: id, Address: fmt.Sprintf("10.0.0.%d:7000", i+1)})
+		addr := fmt.Sprintf("10.0.0.%d:7000", i+1)
+		t.Nodes = append(t.Nodes, wire.TopologyNode{ID: id, Address: addr, RedisClusterAddress: addr})
 	}
 	for p := range partitions {
 		leader := uint16(p % 3)
@@ -41,9 +42,9 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	// all that the third node leads: the fourth is its replica
 	topology.Partitions[5].Replicas = []uint16{0, 1, 2, 3}
 	topology.Nodes = append(topology.Nodes,
-		wire.TopologyNode{ID: strings.Repeat("d", 32), Address: "db-4.example:7000", State: wire.StateDown},
-		wire.TopologyNode{ID: strings.Repeat("e", 32), Address: "[2001:db8::5]:7000", State: wire.StateJoining})
-	topology.Partitions[7].Replicas = []uint16{1, 3}
+		wire.TopologyNode{ID: strings.Repeat("d", 32), RedisClusterAddress: "db-4.example:7000", State: wire.StateDown},
+		wire.TopologyNode{ID: strings.Repeat("e", 32), RedisClusterAddress: "[2001:db8::5]:7000", State: wire.StateJoining})
+	topology.Partitions[7].Replicas = []uint16{3, 1}
 	topology.Partitions[7].Leader = wire.NoLeader
 	p.SetTopology(topology)
 	c := h.Connect()
@@ -80,7 +81,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		[]any{2048, 6143, node(1)},
 		[]any{8192, 10239, node(1)},
 		[]any{14336, 16383, node(1)},
-		[]any{10240, 12287, node(2), []any{"db-4.example", 7000, d, []any{}}},
+		[]any{10240, 12287, node(2)}, // without the replica that is down
 	}, "CLUSTER SLOTS")
 
 	shards := c.Try("CLUSTER SHARDS")
@@ -132,13 +133,11 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 		settings func(*config.Server)
 		peer     *harness.Peer
 		cluster  bool // at the Redis Cluster port
-		refuses  bool // the commands by which clients detect a cluster
 	}{
-		"a node that stands alone":     {nil, nil, false, true},
-		"its Redis Cluster port":       {nil, nil, true, false},
-		"a node that may get peers":    {func(c *config.Server) { c.PeerAddr = "127.0.0.1:0" }, nil, false, false},
-		"a node with peers":            {nil, harness.NewPeer(), true, false},
-		"a node without a peer's port": {func(c *config.Server) { c.PeerAddr = config.PeerNone }, nil, false, true},
+		"a standalone node":         {nil, nil, false},
+		"its Redis Cluster port":    {nil, nil, true},
+		"a node that may get peers": {func(c *config.Server) { c.PeerAddr = "127.0.0.1:0" }, nil, false},
+		"a node with peers":         {nil, harness.NewPeer(), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{Settings: tc.settings, Peer: tc.peer, Server: func(o *server.Options) {
@@ -162,12 +161,13 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 				t.Errorf("INFO: %q", got)
 			}
 			for _, command := range []string{"CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER INFO",
-				"CLUSTER MYID", "READONLY", "READWRITE", "ASKING"} {
-				detects := command == "CLUSTER SHARDS" || command == "CLUSTER NODES"
-				if got := c.Try(command); (got == disabled) != (tc.refuses && detects) {
-					t.Errorf("%s returned %q, want a refusal: %v", command, got, tc.refuses && detects)
+				"CLUSTER MYID", "CLUSTER KEYSLOT k", "CLUSTER HELP", "CLUSTER MEET a 1", "CLUSTERSCAN 0", "ASKING"} {
+				if got := c.Try(command); (got == disabled) == tc.cluster {
+					t.Errorf("%s returned %q, want it rejected: %v", command, got, !tc.cluster)
 				}
 			}
+			c.Want("+OK", "READONLY")
+			c.Want("+OK", "READWRITE")
 		})
 	}
 }

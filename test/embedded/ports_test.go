@@ -4,8 +4,11 @@ package embedded
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +18,10 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -174,10 +180,10 @@ func TestAdvertiseAddr_IsNamedByASingleNode(t *testing.T) {
 			c.Addr = "127.0.0.1:7000"
 			c.AdvertiseAddr = "db.example.com:1"
 		})
-		for addr, want := range map[string]string{node.Addr(): "1", node.RedisClusterAddr(): "7003"} {
-			c := dialRESP3(t, addr)
-			mustSay(t, "CLUSTER SLOTS", c.Words("CLUSTER SLOTS"), "0 16383 db.example.com "+want+" ")
-			c.WantWords("db.example.com 1", "SENTINEL get-master-addr-by-name mymaster")
+		mustSay(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
+			"0 16383 db.example.com 7003 ")
+		for _, addr := range []string{node.Addr(), node.RedisClusterAddr()} {
+			dialRESP3(t, addr).WantWords("db.example.com 1", "SENTINEL get-master-addr-by-name mymaster")
 		}
 	})
 }
@@ -193,7 +199,6 @@ func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
 			{"127.0.0.1:7100", "", "", "127.0.0.1:7100"},
 			{config.RedisClusterAuto, "db.example.com:7000", "", "db.example.com:7003"},
 			{config.RedisClusterAuto, "", "other.example.com:1", "other.example.com:1"},
-			{config.RedisClusterNone, "", "other.example.com:1", "127.0.0.1:7000"}, // addr answers for all keys
 		} {
 			second := vegadbtest.Start(t, onDisk(dir, first.PeerAddr()), func(c *vegadb.Config) {
 				c.Addr = "127.0.0.1:7000"
@@ -210,43 +215,114 @@ func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
 	})
 }
 
-func TestClientPort_ShowsClusterClientsOneShardThatOutlastsItsMaster(t *testing.T) {
+func TestRedisClusterPort_NeverNamesANodeThatLacksIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		const keys = 60
 		ctx := t.Context()
-		cluster := startThreeNodes(t, 6)
-		master := ""
-		for _, addr := range cluster.Addrs() {
-			//lint:ignore SA1019 most cluster clients send CLUSTER SLOTS
-			slots, err := openRedis(t, &redis.Options{Addr: addr}).ClusterSlots(ctx).Result()
-			if err != nil || len(slots) != 1 || slots[0].End != 16383 || len(slots[0].Nodes) != 3 ||
-				(master != "" && slots[0].Nodes[0].Addr != master) {
-				t.Fatalf("CLUSTER SLOTS at %s: %+v, %v; another node has named %s", addr, slots, err, master)
+		divide := func(c *vegadb.Config) { c.Partitions = 6 }
+		closed := vegadbtest.Start(t, onDisk(t.TempDir(), ""), divide,
+			func(c *vegadb.Config) { c.RedisClusterAddr = config.RedisClusterNone })
+		var ports []string
+		for range 2 {
+			ports = append(ports, vegadbtest.Start(t, onDisk(t.TempDir(), closed.PeerAddr()), divide).RedisClusterAddr())
+		}
+		for _, port := range ports {
+			c := dialRESP3(t, port)
+			for i := range keys {
+				c.Want("+OK", "SET", i, i) // never MOVED
 			}
-			master = slots[0].Nodes[0].Addr
-
-			// rueidis sends this by itself, and has to stay at the node that its user has named.
-			shards, err := openRedis(t, &redis.Options{Addr: addr}).ClusterShards(ctx).Result()
-			if err != nil || len(shards) != 1 || len(shards[0].Nodes) != 3 || shards[0].Slots[0].End != 16383 ||
-				net.JoinHostPort(shards[0].Nodes[0].Endpoint, fmt.Sprint(shards[0].Nodes[0].Port)) != addr {
-				t.Errorf("CLUSTER SHARDS at %s: %+v, %v", addr, shards, err)
+			if nodes := c.Words("CLUSTER NODES"); strings.Count(nodes, "@") != 2 || strings.Contains(nodes, closed.Addr()) {
+				t.Errorf("CLUSTER NODES = %q, want only %q", nodes, ports)
 			}
 		}
-		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: []string{master}})
-		if err := c.MSet(ctx, "a", 1, "b", 2).Err(); err != nil {
-			t.Fatal(err)
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: ports})
+		if n, err := c.DBSize(ctx).Result(); n != keys || err != nil {
+			t.Errorf("DBSIZE on all masters = %d, %v, want %d", n, err, keys)
 		}
-		if n, err := c.DBSize(ctx).Result(); n != 2 || err != nil {
-			t.Errorf("DBSIZE: %d, %v", n, err)
-		}
-		if err := cluster.Stop(ctx, slices.Index(cluster.Addrs(), master)); err != nil {
-			t.Fatal(err)
-		}
-		soon(t, "2", func() string {
-			c.ReloadState(ctx)
-			return c.Get(ctx, "b").Val()
-		})
 	})
+}
+
+// Many programs search the text of INFO for "name:", and take the first match.
+func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("testdata/redis_info_fields.txt") // of Redis 8.8 as a master, a replica and in a cluster
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofRedis := strings.Fields(string(text))
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter()
+		for _, addr := range []string{addrOf(0), m.nodes[0].RedisClusterAddr(), routerAddr} {
+			info := resptest.Dial(t, addr, "DBSIZE").Do("INFO")
+			mustSay(t, "INFO", info, "\nused_memory_lua:", "\ntotal_system_memory:")
+			seen := map[string]bool{}
+			for _, match := range regexp.MustCompile(`(?m)^(\w+):`).FindAllStringSubmatch(info, -1) {
+				name := match[1]
+				hides := slices.ContainsFunc(ofRedis, func(other string) bool { return strings.HasSuffix(name, other) })
+				if (seen[name] && name != "module") || (hides && !slices.Contains(ofRedis, name)) {
+					t.Errorf("INFO at %s repeats the field %s, or it ends with the name of a field of Redis", addr, name)
+				}
+				seen[name] = true
+			}
+		}
+	})
+}
+
+func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
+	t.Parallel()
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter()
+		admin := resptest.Dial(t, addrOf(1), "SET k old")
+		time.Sleep(time.Second) // until the router polls the nodes
+		for _, addr := range []string{addrOf(0), routerAddr} {
+			db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Dial: bubble.Dialer(t)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer db.Close()
+			for name, write := range map[string]func() error{
+				"PUT":     func() error { _, err := db.Put(t.Context(), "k", []byte("new")); return err },
+				"COMMAND": func() error { _, err := db.DoRaw(t.Context(), resp.Args("SET", "k", "new"), false, 2); return err },
+			} {
+				admin.Want("+OK", "SET k old")
+				admin.Want("+OK", "CLIENT PAUSE 60000 WRITE")
+				if _, err := db.Get(t.Context(), "k"); err != nil {
+					t.Errorf("Get at %s during the pause: %v", addr, err)
+				}
+				done := make(chan error)
+				go func() { done <- write() }()
+				time.Sleep(2 * time.Second) // on the simulated clock
+				admin.Want("old", "GET k")
+				admin.Want("+OK", "CLIENT UNPAUSE")
+				if err := <-done; err != nil {
+					t.Errorf("%s at %s after the pause: %v", name, addr, err)
+				}
+				admin.Want("new", "GET k")
+			}
+		}
+	})
+}
+
+func TestHello_RejectsOnlyRoutersOfOldReleases(t *testing.T) {
+	t.Parallel()
+	addr := vegadbtest.Start(t).Addr()
+	const featuresOf020 = 0b11111
+	for name, want := range map[string]wire.Status{"app": wire.OK, wire.RouterName: wire.UnsupportedVersion} {
+		conn, err := net.Dial("tcp", addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: featuresOf020, ClientName: name}
+		_, _ = conn.Write(hello.Append(nil)) // the read reports a failure
+		reply := make([]byte, wire.HelloPreamble+1)
+		if _, err := io.ReadFull(conn, reply); err != nil || wire.Status(reply[wire.HelloPreamble]) != want {
+			t.Errorf("the hello of %s returned %v, %v, want the status %v", name, reply, err, want)
+		}
+	}
 }
 
 func TestSentinel_NamesTheClientPortAtBothPorts(t *testing.T) {

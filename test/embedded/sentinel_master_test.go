@@ -217,8 +217,11 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 				c.MaxConnections = 6
 			})
 			c := resptest.Dial(t, discovery, "AUTH default secret", "HELLO 3 AUTH default secret", "CLIENT SETNAME a")
+			c.WantWords("sentinel mymaster", "ROLE")
+			mustSay(t, "INFO", c.Do("INFO"), "redis_mode:sentinel", "master0:name=mymaster,status=ok,address="+n.Addr())
+			c.Want("", "INFO keyspace memory stats replication")
 			for _, command := range []string{
-				"GET k", "SET k v", "MOVE k 1", "KEYS *", "MULTI", "RESET", "INFO", "MONITOR", "SYNC", "SHUTDOWN",
+				"GET k", "SET k v", "MOVE k 1", "KEYS *", "MULTI", "RESET", "MONITOR", "SYNC", "SHUTDOWN",
 				"EVAL return 0", "CLIENT LIST", "CONFIG GET *", "ACL LIST", "PUBSUB CHANNELS", "SSUBSCRIBE news",
 				"PUBLISH +switch-master forged", "SENTINEL FAILOVER mymaster",
 			} {

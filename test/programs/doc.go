@@ -11,8 +11,7 @@
 // uses another node, and has to pass all the same; --kill=false leaves the leader alive. The exit code
 // is 1 if a program fails that passes according to the docs.
 //
-// Programs whose names end in -cluster are cluster clients. They run twice, and must pass both times:
-// from the node's Redis Cluster port, and at its client port, where they see one shard. They repeat a
+// Programs whose names end in -cluster are cluster clients. They use the node's Redis Cluster port, and retry a
 // command that fails while there is no leader, as an application has to. With --addr, they need a
 // server in cluster mode.
 //

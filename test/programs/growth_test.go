@@ -21,7 +21,6 @@ import (
 var tools = flag.String("tools", "../../dist/programs", "folder with the libraries and vega-server: see make programs")
 
 // No client repeats a command or connects again, so each error and each lost connection fails the test.
-// phpredis is a cluster client, which must keep seeing one shard.
 func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 	folder, err := filepath.Abs(*tools)
 	must(t, err)

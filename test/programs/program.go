@@ -128,22 +128,8 @@ func pinsOf(folder string) string {
 	return "install.sh"
 }
 
-// runOn runs the program on a server. A cluster client has to pass at both ports of the node.
-func (p *program) runOn(ctx context.Context, s *server, o options) (result, error) {
-	if !strings.HasSuffix(p.Name, "-cluster") {
-		return p.runAt(ctx, s, false, o)
-	}
-	r, err := p.runAt(ctx, s, true, o)
-	if err != nil || !r.Pass {
-		return r, err
-	}
-	r, err = p.runAt(ctx, s, false, o)
-	r.Output = strings.Replace(r.Output, "FAIL", "FAIL at the client port", 1)
-	return r, err
-}
-
-// runAt runs the program at the client port or at the Redis Cluster port, and then empties the server.
-func (p *program) runAt(ctx context.Context, s *server, redisCluster bool, o options) (r result, err error) {
+// runOn runs the program on a server, and then empties the server. A cluster client uses the Redis Cluster port.
+func (p *program) runOn(ctx context.Context, s *server, o options) (r result, err error) {
 	restart := func() error { return nil }
 	if o.kill && s.cluster != nil {
 		if restart, err = s.killLeader(ctx); err != nil {
@@ -151,7 +137,7 @@ func (p *program) runAt(ctx context.Context, s *server, redisCluster bool, o opt
 		}
 	}
 	addr := s.addr
-	if redisCluster {
+	if strings.HasSuffix(p.Name, "-cluster") {
 		addr = s.redisCluster
 	}
 	r, err = p.run(ctx, addr, o)

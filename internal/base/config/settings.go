@@ -159,9 +159,9 @@ func dataSettings(c *Server) []*Setting {
 			Name: "partitions", Example: "16",
 			Help: "number of partitions, without automatic splits; 0: the cluster decides",
 			Detail: "Leave it out: the cluster then starts with one partition and [splits " +
-				"it](maintenance.md#split-partitions). Two kinds of node cannot split, and begin with 16: one " +
-				"without a peer address on more than 8 CPUs, and one with replicas 1. The number cannot be " +
-				"changed later.",
+				"it](maintenance.md#split-partitions). A cluster with replicas 1 cannot split, and starts with 16. " +
+				"A standalone node keeps one partition on any machine; see [when it needs more](sizing.md#partitions). " +
+				"The number cannot be changed later.",
 			value: intValue(&c.Partitions, 0, 4096),
 		},
 		{

@@ -30,7 +30,7 @@ func machineMemory(readFile func(string) ([]byte, error)) int64 {
 	if _, err := fmt.Sscan(rest, &kib); err == nil && kib > 0 {
 		return kib << 10
 	}
-	if bytes := physicalMemory(); bytes > 0 {
+	if bytes := footprint.PhysicalMemory(); bytes > 0 {
 		return bytes
 	}
 	return assumedMemory

@@ -172,7 +172,7 @@ func clientSubcommands() []*command.Spec {
 			Name: "pause", Flags: command.FlagAdmin, Since: "3.0.0",
 			Complexity: "O(1)", Syntax: "timeout:integer mode:[WRITE | ALL]",
 			Scope:   command.ScopeCluster,
-			Summary: "Lets the commands of all RESP clients of this node wait, or only writes.",
+			Summary: "Delays all commands of clients, or only their writes, in both protocols.",
 		},
 		{
 			Name: "unpause", Flags: command.FlagAdmin,

@@ -26,9 +26,13 @@ type TopologyCache struct {
 	changes   atomic.Uint64
 	listeners []func()
 
-	mu           sync.Mutex
-	latest       *wire.Topology // guarded by mu
-	latestNumber uint64         // guarded by mu; the number when latest was made
+	mu     sync.Mutex // serializes the calls of build
+	latest atomic.Pointer[numberedTopology]
+}
+
+type numberedTopology struct {
+	topology *wire.Topology
+	number   uint64
 }
 
 // OnTopology adds a function that is called after each change of the topology, on a goroutine of the node.
@@ -48,13 +52,16 @@ func (c *TopologyCache) Invalidate() {
 // client already knows the address.
 func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
 	number := c.changes.Load() + 1
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.latestNumber != number {
-		c.latest = c.build()
-		c.latestNumber = number
+	latest := c.latest.Load() // without the lock, because the Redis Cluster port calls this for each request
+	if latest == nil || latest.number < number {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if latest = c.latest.Load(); latest == nil || latest.number < number {
+			latest = &numberedTopology{c.build(), number}
+			c.latest.Store(latest)
+		}
 	}
-	return c.latest, number
+	return latest.topology, latest.number
 }
 
 // KeyspaceEvents returns the cluster's setting keyspace-events; "": each node uses its own. A change of the

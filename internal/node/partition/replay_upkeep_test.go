@@ -69,7 +69,7 @@ func TestReplay_KeepsWatchedKeysAndUsesTheLogTimeOfEachPartition(t *testing.T) {
 	}
 }
 
-// A machine with many CPUs starts with 16 partitions.
+// Release 0.3.0 created 16 partitions on a machine with many CPUs.
 func TestTables_WasteLittleOfASmallLimitWithAnyNumberOfPartitions(t *testing.T) {
 	const limit = 256 << 20
 	value := make([]byte, 32<<10)

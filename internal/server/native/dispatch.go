@@ -28,7 +28,7 @@ func (s *frontEnd) Consume(data []byte) int {
 			s.conn.Paused = true
 			break
 		}
-		if took := s.runPrefetched(data[n:]); took > 0 {
+		if took := s.runPrefetched(data[n:]); took > 0 || s.conn.Paused {
 			n += took
 			continue
 		}
@@ -38,11 +38,10 @@ func (s *frontEnd) Consume(data []byte) int {
 			s.conn.Fail(metrics.ClosedProtocolError, err)
 			return len(data)
 		}
-		if took == 0 {
+		if took == 0 || !s.executeFrame(frame) {
 			break
 		}
 		n += took
-		s.executeFrame(frame)
 	}
 	return n
 }
@@ -53,14 +52,21 @@ func (s *frontEnd) MustWait() bool {
 	return s.conn.Queue.Open > 0 && (s.conn.Queue.Open >= int(s.limits.MaxInFlight) || s.conn.Backend.Full())
 }
 
-// executeFrame executes one request.
-func (s *frontEnd) executeFrame(frame []byte) {
+// executeFrame executes one request. It returns false if CLIENT PAUSE has suspended the session instead. The frame
+// must then stay in the input, so that later requests cannot overtake it.
+func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	conn := s.conn
 	req := &s.req
 	err := req.Decode(frame)
 	if err != nil {
 		req.Flags = 0 // the request could not be decoded, so its flags are unknown
+	} else if s.shared.Pause.Possible() && s.isPaused(req) {
+		if err = conn.WaitForUnpause(); err == nil {
+			req.Body = nil
+			return false
+		}
 	}
+	conn.EndWaitForUnpause()
 	s.id = s.identify(req)
 	s.calls = &conn.Meter.Traffic.Native[req.Op]
 	pending := conn.Queue.Open
@@ -88,6 +94,7 @@ func (s *frontEnd) executeFrame(frame []byte) {
 		conn.ResumeAfter(session.RetryDelay)
 	}
 	req.Body = nil
+	return true
 }
 
 // maxBatchTime is how long slow commands may keep the earlier replies of their batch from being sent. The
@@ -211,7 +218,9 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 			break
 		}
 		s.conn.Hint = a.ops[i].Hint
-		s.executeFrame(frames[i])
+		if !s.executeFrame(frames[i]) {
+			break
+		}
 		took = a.ends[i]
 	}
 	s.conn.Hint = request.Hint{}

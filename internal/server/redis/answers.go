@@ -81,6 +81,8 @@ func handleQuestion(s *frontEnd, cmd call) {
 		Command: request.Command{Spec: cmd.spec, Args: cmd.args},
 		user:    s.conn.Login.User,
 		now:     s.shared.Clock(),
+
+		redisCluster: s.conn.RedisCluster,
 	}
 	s.service.answers[cmd.spec.ID](s.service, s.out, q)
 	request.EndLimit(s.out, &s.limit)

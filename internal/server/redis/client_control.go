@@ -62,13 +62,13 @@ func pauseClients(s *Service, w *resp.Writer, args [][]byte) {
 	case err != nil:
 		w.Error(err)
 	default:
-		s.Hooks.pause(d, all)
+		s.Pause.Start(d, all)
 		w.OK()
 	}
 }
 
 func unpauseClients(s *Service, w *resp.Writer, _ [][]byte) {
-	s.Hooks.unpause()
+	s.Pause.End()
 	w.OK()
 }
 

@@ -1,8 +1,14 @@
 package redis
 
-import "github.com/prakashpandey/vegadb/internal/protocol/resp"
+import (
+	"strings"
 
-// clusterHandlers answer as a Redis Cluster does. The client port and a router show one shard.
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// clusterHandlers reply as a Redis Cluster does.
 func clusterHandlers() map[string]handler {
 	return map[string]handler{
 		"asking":                  func(s *frontEnd, _ call) { s.out.OK() },
@@ -10,9 +16,9 @@ func clusterHandlers() map[string]handler {
 		"readwrite":               func(s *frontEnd, _ call) { s.fromReplicas = false; s.out.OK() },
 		"cluster|myshardid":       fromView(clusterView.WriteMyShardID),
 		"cluster|info":            fromView(clusterView.WriteInfo),
-		"cluster|nodes":           unlessStandalone(fromView(clusterView.WriteNodes)),
+		"cluster|nodes":           fromView(clusterView.WriteNodes),
 		"cluster|slots":           fromView(clusterView.WriteSlots),
-		"cluster|shards":          unlessStandalone(handleClusterShards),
+		"cluster|shards":          fromView(clusterView.WriteShards),
 		"cluster|links":           fromView(clusterView.WriteLinks),
 		"cluster|replicas":        handleClusterReplicas,
 		"cluster|slaves":          handleClusterReplicas,
@@ -23,17 +29,38 @@ func clusterHandlers() map[string]handler {
 	}
 }
 
-// unlessStandalone refuses a command at the client port of a node that can have no peers, as a single
-// Redis server does. Clients that support both kinds of server find out the kind with such a command.
-// If it succeeds, they refuse keys of several slots in one request.
-func unlessStandalone(h handler) handler {
-	return func(s *frontEnd, cmd call) {
-		if !s.conn.RedisCluster && !s.shared.HasProxy() {
-			s.out.Errf("This instance has cluster support disabled")
-			return
+var errClusterDisabled = resp.Err("This instance has cluster support disabled")
+
+// restrictToClusterPort makes all other ports reject the cluster commands, as a standalone Redis does. Programs
+// send these commands to detect the kind of server. If one succeeds, they rename their keys, reject requests for
+// several slots, or spread a pipeline over all nodes. See docs/decisions/0152.
+func restrictToClusterPort(table *command.Table, handlers []handler, answers []answer) {
+	specs := []*command.Spec{table.Find("asking"), table.Find("clusterscan")}
+	for _, spec := range append(specs, table.Find("cluster").Subs...) {
+		handle := handlers[spec.ID]
+		handlers[spec.ID] = func(s *frontEnd, cmd call) {
+			if !s.conn.RedisCluster {
+				s.out.Error(errClusterDisabled)
+				return
+			}
+			handle(s, cmd)
 		}
-		h(s, cmd)
+		if reply := answers[spec.ID]; reply != nil { // scripts can call it
+			answers[spec.ID] = func(s *Service, w *resp.Writer, q question) {
+				if !q.redisCluster {
+					w.Error(errClusterDisabled)
+					return
+				}
+				reply(s, w, q)
+			}
+		}
 	}
+}
+
+// isAbsentClusterCommand reports whether a request is a subcommand of CLUSTER that only Redis has, such as MEET.
+func isAbsentClusterCommand(args [][]byte) bool {
+	return len(args) > 1 && resp.EqualFold(args[0], "cluster") &&
+		auth.IsAbsent("cluster|"+strings.ToLower(string(command.Quoted(args[1]))))
 }
 
 func (s *Service) MyRedisID() string {
@@ -55,19 +82,6 @@ func fromView(write func(clusterView, *resp.Writer)) handler {
 	return func(s *frontEnd, _ call) { write(viewOf(s), s.out) }
 }
 
-// handleClusterShards names this node as the master at the client port. Clients that detect a cluster by
-// themselves send this command. Their users have named one server, so they should stay at it.
-func handleClusterShards(s *frontEnd, _ call) {
-	view := viewOf(s)
-	self := view.indexOf(redisNodeID(view.Self))
-	if !s.conn.RedisCluster && self >= 0 {
-		view.Topology.Partitions[0].Leader = uint16(self)
-	}
-	view.WriteShards(s.out)
-}
-
 func handleClusterReplicas(s *frontEnd, cmd call) {
 	viewOf(s).WriteReplicas(s.out, cmd.args[2])
 }
-
-func handleMyID(s *frontEnd, _ call) { s.out.BulkString(s.service.MyRedisID()) }

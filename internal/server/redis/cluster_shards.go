@@ -59,7 +59,7 @@ func shardsOf(t *wire.Topology) *shardMap {
 		i := slots.OfSlot(uint16(slot))
 		first, last := slots.Range(i)
 		if p := &t.Partitions[i]; p.Leader != wire.NoLeader || len(p.Replicas) > 0 {
-			m.add(p, slotRange{first, last})
+			m.add(p, shownLeader(t, p), slotRange{first, last})
 		}
 		slot = int(last) + 1
 	}
@@ -76,14 +76,20 @@ func shardsOf(t *wire.Topology) *shardMap {
 	return m
 }
 
-// add adds a partition's slots to the shard of its leader. If the leader is unknown, it uses the first
-// replica. That node will soon know the new leader. Without any node for a slot, some clients would not ask
-// again for a long time.
-func (m *shardMap) add(p *wire.TopologyPartition, r slotRange) {
-	master := p.Leader
-	if master == wire.NoLeader {
-		master = p.Replicas[0]
+// shownLeader returns the leader of a partition. If that is unknown or down, it returns a running replica, which will
+// soon know the new leader. Without any node for a slot, some clients would not ask again for a long time. So if all
+// replicas are down, it still returns one, as Redis does.
+func shownLeader(t *wire.Topology, p *wire.TopologyPartition) uint16 {
+	candidates := p.Replicas
+	if p.Leader != wire.NoLeader {
+		candidates = append([]uint16{p.Leader}, p.Replicas...)
 	}
+	running := slices.IndexFunc(candidates, func(n uint16) bool { return t.Nodes[n].State != wire.StateDown })
+	return candidates[max(running, 0)]
+}
+
+// add adds a partition's slots to the shard of a master.
+func (m *shardMap) add(p *wire.TopologyPartition, master uint16, r slotRange) {
 	i, known := m.of[master]
 	if !known {
 		i = len(m.shards)

@@ -158,7 +158,10 @@ func (v clusterView) WriteSlots(w *resp.Writer) {
 	}
 	w.Array(ranges)
 	for _, shard := range shards {
-		nodes := shard.nodes()
+		// This reply cannot mark a node as failed, and some clients read from every replica in it.
+		nodes := slices.DeleteFunc(shard.nodes(), func(n uint16) bool {
+			return n != shard.master && t.Nodes[n].State == wire.StateDown
+		})
 		for _, r := range shard.ranges {
 			w.Array(2 + len(nodes))
 			w.Int(int64(r.first))

@@ -1,11 +1,13 @@
 package redis
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -36,6 +38,8 @@ func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]hand
 	handlers := map[uint16]handler{
 		table.Find("auth").ID:       handleDiscoveryAuth,
 		table.Find("hello").ID:      handleDiscoveryHello,
+		table.Find("info").ID:       handleDiscoveryInfo,
+		table.Find("role").ID:       func(s *frontEnd, _ call) { s.out.List("sentinel", s.service.sentinelNames()) },
 		table.Find("subscribe").ID:  subscribeToEvents(pubsub.Channel),
 		table.Find("psubscribe").ID: subscribeToEvents(pubsub.Pattern),
 		// rueidis sends this on every connection. There are no keys to track here.
@@ -74,6 +78,31 @@ func handleDiscoveryAuth(s *frontEnd, cmd call) {
 		s.out.Error(errWrongPassword)
 	default:
 		s.out.OK()
+	}
+}
+
+// handleDiscoveryInfo replies as a Redis Sentinel does. The client has not logged in, so the reply contains nothing
+// about the data or the process.
+func handleDiscoveryInfo(s *frontEnd, cmd call) {
+	server := func(_ infoView, b *infoText) {
+		b.Add("redis_version", Version, "redis_mode", "sentinel", "run_id", s.service.MyRedisID(),
+			"tcp_port", s.conn.LocalAddr.Port())
+	}
+	sentinel := func(_ infoView, b *infoText) { describeMasters(b, s.service.sentinelNames(), sentinelViewOf(s)) }
+	sections := []infoSection{{Name: "Server", Write: server}, {Name: "Sentinel", Write: sentinel}}
+	writeInfo(s.out, cmd.args, infoView{}, sections)
+}
+
+// describeMasters writes the section Sentinel of INFO.
+func describeMasters(b *infoText, names []string, v sentinelView) {
+	b.Add("sentinel_masters", len(names), "sentinel_tilt", 0)
+	status := "ok"
+	if len(v.names) == 0 || v.Master.Down {
+		status = "sdown"
+	}
+	for i, name := range names {
+		b.Add(fmt.Sprint("master", i), fmt.Sprintf("name=%s,status=%s,address=%s,slaves=%d,sentinels=%d",
+			name, status, request.RedisAddress(v.Master.Addr), len(replicasOf(v.SentinelView)), len(v.sentinels)+1))
 	}
 }
 

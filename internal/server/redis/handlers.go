@@ -62,6 +62,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 	for name := range named {
 		panic(fmt.Sprintf("server: handler for %s, which is not in the command table", name))
 	}
+	restrictToClusterPort(table, h, answers)
 	return h
 }
 

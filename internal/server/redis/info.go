@@ -48,9 +48,7 @@ func infoSections(s *Service) []infoSection {
 		{Name: "Keyspace", Write: infoKeyspace},
 	}
 	if !s.HasNode() {
-		all = slices.DeleteFunc(all, func(section infoSection) bool {
-			return section.Name == "Memory" || section.Name == "Persistence"
-		})
+		all = slices.DeleteFunc(all, func(section infoSection) bool { return section.Name == "Persistence" })
 	}
 	if s.Cluster != nil && (s.Cluster.View() != nil || !s.HasNode()) {
 		all = append(all, infoSection{Name: "Forwarding", Write: infoForwarding})
@@ -101,11 +99,14 @@ func (s infoView) countInCluster(ctx context.Context) []wire.DatabaseCount {
 
 func infoServer(s infoView, b *infoText) {
 	_, clusterID := s.Identity()
+	if !s.HasNode() && s.Cluster.View() != nil {
+		clusterID = s.Cluster.View().ClusterID
+	}
 	b.Add(
 		"redis_version", Version,
 		"redis_mode", redisMode(s.asCluster),
 		"vegadb_version", s.Version,
-		"vegadb_role", s.role(),
+		"vegadb_program", s.role(),
 		"os", runtime.GOOS,
 		"arch_bits", strconv.IntSize,
 		"go_version", runtime.Version(),
@@ -338,14 +339,10 @@ func infoForwarding(s infoView, b *infoText) {
 	if v == nil {
 		return
 	}
-	b.Add(
-		"cluster_id", v.ClusterID,
-		"cluster_epoch", v.Epoch,
-		"cluster_nodes", v.Nodes,
-		"cluster_nodes_down", v.NodesDown,
-		"cluster_partitions", v.Slots.Len(),
-		"cluster_partitions_without_leader", v.Leaderless,
-	)
+	b.Add("cluster_partitions", v.Slots.Len(), "cluster_partitions_without_leader", v.Leaderless)
+	if !s.HasNode() { // a node reports these in the section Cluster
+		b.Add("cluster_epoch", v.Epoch, "cluster_nodes", v.Nodes, "cluster_nodes_down", v.NodesDown)
+	}
 }
 
 // role returns the name of the program in INFO.
@@ -364,16 +361,29 @@ func infoErrorStats(s infoView, b *infoText) {
 }
 
 func infoMemory(s infoView, b *infoText) {
+	if s.HasNode() {
+		infoNodeMemory(s, b)
+	}
+	scripts, size := s.Scripts.Cached()
+	machine := footprint.PhysicalMemory()
+	b.Add(
+		"total_system_memory", machine,
+		"total_system_memory_human", humanSize(machine),
+		"used_memory_lua", size, // the interpreters share Go's heap, so only the scripts can be counted
+		"used_memory_lua_human", humanSize(int64(size)),
+		"used_memory_scripts", size,
+		"number_of_cached_scripts", scripts,
+	)
+}
+
+func infoNodeMemory(s infoView, b *infoText) {
 	budgetBytes, footprintBytes := s.Budget.Report()
 	st := s.Local.Stats().Memory
 	m := s.memoryFigures()
 	resident := s.Resident(st)
-	scripts, size := s.Scripts.Cached()
 	b.Add(
 		"used_memory", st.UsedBytes,
 		"used_memory_human", humanSize(st.UsedBytes),
-		"used_memory_scripts", size,
-		"number_of_cached_scripts", scripts,
 		"used_memory_rss", m.resident,
 		"used_memory_rss_human", humanSize(m.resident),
 		"used_memory_peak", m.peak,

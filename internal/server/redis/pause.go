@@ -3,7 +3,6 @@ package redis
 import (
 	"bytes"
 	"context"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -12,9 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
-
-// pauseStep is how often a paused client looks whether it may go on.
-const pauseStep = 10 * time.Millisecond
 
 // scriptCheck says whether all scripts of a request have the flag no-writes, and so pass CLIENT PAUSE WRITE.
 type scriptCheck uint8
@@ -27,7 +23,7 @@ const (
 
 // waitIfPaused postpones an admitted command if CLIENT PAUSE stops it. It returns false if the command may run now.
 func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
-	active, all := s.service.Hooks.pausing()
+	active, all := s.shared.Pause.State()
 	if !active || spec.Has(command.NeverPaused) || s.conn.Discovery {
 		return false
 	}
@@ -41,28 +37,15 @@ func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
 	if onlyReads && !all {
 		return false
 	}
-	if s.shared.Draining() { // the pause may last longer than shutdown-timeout
-		s.replyError(spec, request.ErrShutdown)
-		return true
-	}
 	isChecking := !all && s.pausedScripts == scriptsUnchecked && s.checkScripts(r.Commands)
 	if !isChecking {
-		countAsPaused(s, true)
-		s.conn.ResumeAfter(pauseStep)
+		if err := s.conn.WaitForUnpause(); err != nil {
+			s.replyError(spec, err)
+			return true
+		}
 	}
 	s.postpone(args)
 	return true
-}
-
-// countAsPaused sets whether CLIENT PAUSE stops the client. As in Redis, it counts as blocked meanwhile.
-func countAsPaused(s *frontEnd, paused bool) {
-	switch {
-	case paused && !s.paused:
-		s.shared.BlockedClients.Add(1)
-	case !paused && s.paused:
-		s.shared.BlockedClients.Add(-1)
-	}
-	s.paused = paused
 }
 
 // checkScripts starts to look up the flags of scripts, which may need other nodes, and then sets pausedScripts. It
@@ -136,10 +119,4 @@ func fieldOf(array []byte, name string) []byte {
 		}
 	}
 	return nil
-}
-
-// Paused reports whether CLIENT PAUSE is in effect.
-func (s *Service) Paused() bool {
-	active, _ := s.Hooks.pausing()
-	return active
 }

@@ -35,7 +35,7 @@ func (s *frontEnd) RunPostponed() bool {
 	if !conn.Postponed {
 		s.retrying = false
 		s.pausedScripts = scriptsUnchecked
-		countAsPaused(s, false)
+		s.conn.EndWaitForUnpause()
 	}
 	if s.awaitsReadBarrier {
 		s.awaitReadBarriers(conn.RestOfInput())

@@ -42,7 +42,7 @@ func sentinelHandlers() map[string]handler {
 		"sentinel|slaves":                  ofMaster(handleSentinelReplicas),
 		"sentinel|sentinels":               ofMaster(handleSentinels),
 		"sentinel|ckquorum":                ofMaster(handleCheckQuorum),
-		"sentinel|myid":                    handleMyID,
+		"sentinel|myid":                    func(s *frontEnd, _ call) { s.out.BulkString(s.service.MyRedisID()) },
 	}
 	for name, h := range handlers {
 		handlers[name] = func(s *frontEnd, cmd call) {

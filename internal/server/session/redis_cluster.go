@@ -11,6 +11,7 @@ import (
 //
 // Only transactions go to the proxy, because some clients lose writes after a MOVED inside MULTI. So do
 // WATCH and the commands near watched keys, because a client that follows MOVED leaves its WATCH behind.
+// While some node has no Redis Cluster port, all requests go to the proxy: see RedisTopology.
 // This is decided before the execution: the engine never returns a request. See docs/decisions/0089.
 
 // Admit is request.Backend.Admit for a RESP request. It may change the session's Backend: see Switched.
@@ -28,7 +29,7 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 		return err
 	}
 	inTransaction := r.Form != request.Single || r.AtLeader || nearWatchedKeys
-	forwards := inTransaction && s.Shared.HasProxy()
+	forwards := s.Shared.HasProxy() && (inTransaction || !s.canRedirect())
 	s.useProxy(forwards)
 	if forwards {
 		// Neither backend knows what the connection has seen through the other one.

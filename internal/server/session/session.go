@@ -67,6 +67,10 @@ type Session struct {
 	FrontEnd FrontEnd         // the one for RESP, unless the first byte selects the native protocol
 	Login    Login
 
+	portsCheckedAt  uint64 // the version of the topology that canRedirect has checked
+	portMissing     bool   // in that topology, a node has no Redis Cluster port
+	waitsForUnpause bool   // CLIENT PAUSE is stopping the next request
+
 	// Flow control. CanResume decides when a paused session continues.
 
 	// Paused is set while the session buffers its input instead of executing it.

@@ -141,7 +141,8 @@ type Shared struct {
 	InFlight         atomic.Int64    // requests whose replies are not in an output buffer yet
 	PlainClients     atomic.Int64    // connections without TLS that tls-optional has admitted
 	BlockedClients   atomic.Int64    // RESP clients that wait for keys
-	Unsent           atomic.Int64    // bytes of replies that wait, a part of buffers
+	Pause            ClientPause
+	Unsent           atomic.Int64 // bytes of replies that wait, a part of buffers
 
 	Background sync.WaitGroup
 	Ctx        context.Context // of the work in the background
@@ -218,7 +219,7 @@ func (s *Shared) ScriptFlushes() uint64 {
 // Clients returns the connections that CLIENT LIST and CLIENT KILL are about.
 func (s *Shared) Clients() []*Session {
 	return slices.DeleteFunc(s.Sessions.Open(), func(ses *Session) bool {
-		return ses.Disconnecting.Load() || ses.State.FromNode || ses.fromRouter()
+		return ses.Disconnecting.Load() || ses.IsForwarder()
 	})
 }
 

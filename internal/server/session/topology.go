@@ -47,42 +47,55 @@ func (s *Session) proxyTopology() *wire.Topology {
 	return t
 }
 
-// RedisTopology returns what the commands of Redis Cluster show.
+// RedisTopology returns what the Redis Cluster port shows. The address of each node is its Redis Cluster port.
 //
-// The client port shows one shard. Its master is the leader of the first partition, so all nodes agree. The
-// other nodes are listed as replicas, so that a client has their addresses when the master fails.
+// A node without that port is left out, because its other ports reject the cluster commands. Its partitions still
+// need a master, so the first running node is then shown as the master of all slots, and forwards the requests.
 func (s *Session) RedisTopology() *wire.Topology {
 	t, _ := s.Shared.Local.Topology()
-	if len(t.Nodes) == 0 || t.Nodes[0].Address == "" { // a router or a single node
+	if len(t.Nodes) == 0 || t.Nodes[0].Address == "" { // a standalone node
 		t = s.proxyTopology()
-		s.advertise(&t.Nodes[0])
+		t.Nodes[0].Address = s.advertisedRedisCluster()
+		return t
 	}
 	shown := *t
-	shown.Nodes = slices.Clone(t.Nodes)
-	all := wire.TopologyPartition{Leader: t.Partitions[0].Leader}
-	for i, n := range t.Nodes {
-		if s.RedisCluster {
-			shown.Nodes[i].Address = cmp.Or(n.RedisClusterAddress, n.Address)
-		}
-		if n.State != wire.StateDown {
-			all.Replicas = append(all.Replicas, uint16(i))
-		}
+	shown.Nodes = slices.DeleteFunc(slices.Clone(t.Nodes), lacksRedisClusterPort)
+	all := wire.TopologyPartition{Leader: wire.NoLeader}
+	for i, n := range shown.Nodes {
+		shown.Nodes[i].Address = n.RedisClusterAddress
+		all.Replicas = append(all.Replicas, uint16(i))
 	}
-	if !s.RedisCluster {
+	if len(shown.Nodes) < len(t.Nodes) {
+		if first := slices.IndexFunc(shown.Nodes, isRunning); first >= 0 {
+			all.Leader = uint16(first)
+		}
 		shown.Partitions = []wire.TopologyPartition{all}
 		shown.Firsts = nil
 	}
 	return &shown
 }
 
-// advertise replaces the address that the client has used with those in the settings. Behind NAT, a node
-// sees another address than its clients.
-func (s *Session) advertise(own *wire.TopologyNode) {
-	c := s.Shared.Live.Current()
-	if host, _, err := net.SplitHostPort(c.AdvertiseAddr); err == nil {
-		_, port, _ := net.SplitHostPort(own.Address)
-		own.Address = c.AdvertiseAddr
-		own.RedisClusterAddress = net.JoinHostPort(host, port) // it is shown only at that port
+func lacksRedisClusterPort(n wire.TopologyNode) bool { return n.RedisClusterAddress == "" }
+
+func isRunning(n wire.TopologyNode) bool { return n.State != wire.StateDown }
+
+// canRedirect reports whether every node has a Redis Cluster port that MOVED could name.
+func (s *Session) canRedirect() bool {
+	if t, version := s.Shared.Local.Topology(); version != s.portsCheckedAt {
+		s.portsCheckedAt = version
+		s.portMissing = slices.ContainsFunc(t.Nodes, lacksRedisClusterPort)
 	}
-	own.RedisClusterAddress = cmp.Or(c.AdvertiseRedisClusterAddr, own.RedisClusterAddress)
+	return !s.portMissing
+}
+
+// advertisedRedisCluster returns the address that the client has used, unless the settings name another one. Behind
+// NAT, a node sees a different address than its clients do.
+func (s *Session) advertisedRedisCluster() string {
+	c := s.Shared.Live.Current()
+	addr := s.LocalAddr.String()
+	if host, _, err := net.SplitHostPort(c.AdvertiseAddr); err == nil {
+		_, port, _ := net.SplitHostPort(addr)
+		addr = net.JoinHostPort(host, port)
+	}
+	return cmp.Or(c.AdvertiseRedisClusterAddr, addr)
 }

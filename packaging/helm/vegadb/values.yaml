@@ -41,7 +41,7 @@ allowOutageInRevision: 0
 
 service:
   type: ClusterIP
-  # Clients of Redis Cluster use this port plus 3.
+  # Clients of Redis Cluster must use this port plus 3.
   port: 6379
   annotations: {}
 

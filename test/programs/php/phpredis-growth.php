@@ -1,19 +1,20 @@
 <?php
-// Sends transactions with keys of many slots through phpredis's cluster client, until there is a file stop. It repeats
+// Sends transactions with keys of many slots through phpredis, until there is a file stop. It repeats
 // nothing. ioredis increments the same keys, so a transaction that is not atomic gets different sums.
 require __DIR__ . '/check.php';
 
 $keys = str_split('abcdefgh');
-$r = new RedisCluster(null, [HOST . ':' . PORT], 60, 60);
-$r->client('a', 'setname', 'phpredis');
+$r = new Redis();
+$r->connect(HOST, (int) PORT, 60, null, 0, 60);
+$r->client('setname', 'phpredis');
 for (; !file_exists('stop'); usleep(2000)) {
     $r->multi();
     foreach ($keys as $key) {
         $r->incr($key);
     }
     $sums = $r->exec();
-    if (!is_int($sums[0] ?? null) || $sums !== array_fill(0, count($keys), $sums[0]) || count($r->_masters()) !== 1) {
-        throw new Exception(json_encode($sums) . ' from ' . count($r->_masters()) . ' shards');
+    if (!is_int($sums[0] ?? null) || $sums !== array_fill(0, count($keys), $sums[0])) {
+        throw new Exception(json_encode($sums));
     }
     touch('ran');
 }

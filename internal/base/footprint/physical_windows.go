@@ -1,4 +1,4 @@
-package commandline
+package footprint
 
 import (
 	"unsafe"
@@ -13,8 +13,8 @@ type memoryStatus struct {
 	_             [6]uint64
 }
 
-// physicalMemory returns the size of the machine's memory in bytes, or zero if it is unknown.
-func physicalMemory() int64 {
+// PhysicalMemory returns the size of the machine's memory in bytes, or zero if it is unknown.
+func PhysicalMemory() int64 {
 	status := memoryStatus{length: uint32(unsafe.Sizeof(memoryStatus{}))}
 	query := windows.NewLazySystemDLL("kernel32.dll").NewProc("GlobalMemoryStatusEx")
 	if ok, _, _ := query.Call(uintptr(unsafe.Pointer(&status))); ok == 0 {

@@ -1,9 +1,9 @@
-package commandline
+package footprint
 
 import "golang.org/x/sys/unix"
 
-// physicalMemory returns the size of the machine's memory in bytes, or zero if it is unknown.
-func physicalMemory() int64 {
+// PhysicalMemory returns the size of the machine's memory in bytes, or zero if it is unknown.
+func PhysicalMemory() int64 {
 	var info unix.Sysinfo_t
 	if unix.Sysinfo(&info) != nil {
 		return 0

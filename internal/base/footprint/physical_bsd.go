@@ -1,11 +1,11 @@
 //go:build darwin || dragonfly || freebsd || netbsd || openbsd
 
-package commandline
+package footprint
 
 import "golang.org/x/sys/unix"
 
-// physicalMemory returns the size of the machine's memory in bytes, or zero if it is unknown.
-func physicalMemory() int64 {
+// PhysicalMemory returns the size of the machine's memory in bytes, or zero if it is unknown.
+func PhysicalMemory() int64 {
 	for _, name := range []string{"hw.memsize", "hw.physmem64", "hw.physmem"} { // macOS has the first
 		if bytes, err := unix.SysctlUint64(name); err == nil {
 			return int64(bytes)

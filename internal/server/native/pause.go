@@ -1,0 +1,27 @@
+package native
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// isPaused reports whether CLIENT PAUSE stops a request. It never stops administration, backups or the change feed,
+// which an operator may need during the pause.
+func (s *frontEnd) isPaused(req *wire.Request) bool {
+	active, all := s.shared.Pause.State()
+	if !active || s.conn.IsForwarder() {
+		return false
+	}
+	switch req.Op {
+	case wire.OpGet, wire.OpGetBatch, wire.OpScan, wire.OpCount:
+		return all
+	case wire.OpCommand:
+		defer s.conn.DropArgs()
+		cmd, err := s.decodeCommand(req)
+		if err != nil || cmd.Spec.Has(command.NeverPaused) {
+			return false
+		}
+		return all || cmd.Spec.MayWrite() || (cmd.Spec.Has(command.Envelope) && req.Writes())
+	}
+	return req.Writes() && req.Op != wire.OpAdmin
+}
