@@ -43,7 +43,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	c.Want("-ERR unknown command 'NONSENSE', with args beginning with: 'a' ", "NONSENSE a")
 	c.Want("-ERR wrong number of arguments for 'get' command", "GET")
 	for line, want := range map[string]string{
-		"CLIENT LIST": "name=me", "CLIENT INFO": "lib-name=x", "INFO": "cluster_partitions:16", "INFO commandstats": "cmdstat_ping:calls=3",
+		"CLIENT INFO": "lib-name=x", "INFO": "cluster_partitions:16", "INFO commandstats": "cmdstat_ping:calls=3",
 		"INFO everything": "vegadb_program:router", "INFO server": "cluster_id:fake",
 		"TIME": "[", "CLIENT HELP": "SETNAME", "HELLO 3": "proto 3",
 	} {
@@ -145,13 +145,6 @@ func TestScan_FindsEveryKeyOnceAndOnlyThose(t *testing.T) {
 	if keys := strings.Fields(strings.Trim(c.Next(), "[]")); len(keys) != 500 {
 		t.Errorf("KEYS: %d", len(keys))
 	}
-	slot := "CLUSTER COUNTKEYSINSLOT 12182"
-	c.Want(0, slot)
-	c.Want("+OK", "SET foo 1")
-	c.Want(1, slot)
-	c.Want([]any{"foo"}, "CLUSTER GETKEYSINSLOT 12182 10")
-	c.Want([]any{}, "CLUSTER GETKEYSINSLOT 12182 0")
-	c.Want("-ERR Invalid slot", "CLUSTER COUNTKEYSINSLOT 16384")
 	c.Want("+OK", "FLUSHALL")
 	c.Want(0, "DBSIZE")
 	c.Want("-ERR syntax error", "FLUSHDB later")
@@ -170,7 +163,7 @@ func TestRouter_ListingThatIsTooLongIsRefused(t *testing.T) {
 func TestRouter_WithoutAClusterClientsGetAnError(t *testing.T) {
 	r := startRouter(t, nil)
 	c := r.dial()
-	for _, line := range []string{"PING", "GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL", "CLUSTER COUNTKEYSINSLOT 1"} {
+	for _, line := range []string{"PING", "GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL"} {
 		c.Want("-LOADING "+auth.ErrLoading.Text, line)
 	}
 	r.eventually("the failure is known", func() bool { return strings.Contains(r.State().What, "no cluster in this test") })

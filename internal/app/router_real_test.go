@@ -65,8 +65,8 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				{"pipelined scripts that no node knows", func(t *testing.T, r *testRouter) {
 					testScriptsThatNoNodeKnows(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
-				{"pipelined scripts at the nodes", func(t *testing.T, _ *testRouter) {
-					testPipelinedScripts(t, redis.NewUniversalClient(&redis.UniversalOptions{Addrs: addresses, MaxRetries: -1, ReadTimeout: waitLimit}))
+				{"pipelined scripts at a node", func(t *testing.T, _ *testRouter) {
+					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: addresses[0], MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"INFO counts the keys of all databases", testInfoKeyspace},
 				{"SCRIPT KILL reaches the nodes", testScriptKill},

@@ -92,7 +92,7 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 	if got := c.Try("SET a 1"); got != "" {
 		t.Fatalf("%q before the next leader is known", got)
 	}
-	p.Fail(&partition.NotLeaderError{Addr: "10.0.0.2:7000"})
+	p.Fail(&partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"})
 	if got, want := c.Ready(), fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a"))); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -101,7 +101,7 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
-	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
+	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a")))
 	for _, step := range []struct {
 		command string
@@ -141,7 +141,9 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 		"gone":     func() { p.Change(func() { p.NoReplica[part] = true }) },
 		"elsewhere": func() {
 			p.Change(func() { p.NoReplica[part] = true })
-			p.Change(func() { p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"} })
+			p.Change(func() {
+				p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
+			})
 			p.SetLeader("10.0.0.2:7000", part)
 		},
 	} {
@@ -179,7 +181,9 @@ func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
 	lease := wire.Request{Op: wire.OpGet, Body: []byte("k"), Flags: wire.FlagConsistency, Consistency: wire.Lease}
 	resptest.Check(t, c.Try("GET k"), "secret")
 	harness.WantReply(t, "with the lease", n.RoundTrip(lease), wire.OK, "secret")
-	p.Change(func() { p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"} })
+	p.Change(func() {
+		p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
+	})
 	got, want := c.Try("GET k",
 		"MGET k"), strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 2)
 	if got != want {

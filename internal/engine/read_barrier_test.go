@@ -155,7 +155,7 @@ func TestReadBarrier_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testin
 }
 
 func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
-	elsewhere := &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
+	elsewhere := &partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
 	for name, fail := range map[string]func(p *harness.Peer){
 		"refused": func(p *harness.Peer) { p.Grant(0, elsewhere) },
 		"replaced": func(p *harness.Peer) {

@@ -40,9 +40,9 @@ func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
 	c := h.Connect()
 	key := h.KeyIn(0)
 	for fault, want := range map[error]string{
-		&partition.NotLeaderError{Addr: "10.0.0.2:7000"}: "*-1\r\n",
-		partition.ErrNoLeader:                            "*-1\r\n",
-		partition.ErrUnknownOutcome:                      "-ERR the leader has changed or stalled, and the write may or may not have taken effect\r\n",
+		&partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}: "*-1\r\n",
+		partition.ErrNoLeader:       "*-1\r\n",
+		partition.ErrUnknownOutcome: "-ERR the leader has changed or stalled, and the write may or may not have taken effect\r\n",
 	} {
 		c.Try("WATCH "+key, "MULTI", "SET "+key+" 1", "EXEC")
 		p.Fail(fault)

@@ -245,7 +245,6 @@ func TestRedisClusterPort_NeverNamesANodeThatLacksIt(t *testing.T) {
 
 // Many programs search the text of INFO for "name:", and take the first match.
 func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
-	t.Parallel()
 	text, err := os.ReadFile("testdata/redis_info_fields.txt") // of Redis 8.8 as a master, a replica and in a cluster
 	if err != nil {
 		t.Fatal(err)
@@ -271,7 +270,6 @@ func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
 }
 
 func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
-	t.Parallel()
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		m.startRouter()

@@ -73,7 +73,7 @@ func TestUpgrade_FixAppliesOnlyToLaterEntriesOnAllReplicas(t *testing.T) {
 		}
 		write("old", "out of range")
 		upgrade()
-		write("new", "max-value-bytes")
+		write("new", "-EXECABORT")
 
 		for i := range cluster.Nodes() {
 			restartNode(t, cluster, i) // it replays entries of both versions

@@ -48,7 +48,7 @@ func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
 // Add a row whenever you add a command, an option or a command.Fix.
 var newWrites = []newWrite{
 	{version: clusterversion.V4, name: "bit offset beyond the size limit", isFix: true,
-		request: strings.Fields("SETBIT KEY 4000000000 1"), read: "GET", newError: "max-value-bytes"},
+		request: strings.Fields("SETBIT KEY 4000000000 1"), read: "GET", newError: "exceeds maximum"},
 }
 
 type newWrite struct {

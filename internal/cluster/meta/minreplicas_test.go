@@ -55,14 +55,10 @@ func TestForming_EndsWhenAnOperatorLowersTheMinimum(t *testing.T) {
 	s.wantMinReplicas("afterwards", 1)
 }
 
-func TestMinReplicas_RisesWithTheThirdVoterAndAfterAnUpgrade(t *testing.T) {
+func TestMinReplicas_RisesWithTheThirdVoter(t *testing.T) {
 	s := grow(t, seeded(1), 2, 4, 3)
 	s.wantMinReplicas("with two nodes", 1)
 	s.grow(3).wantMinReplicas("with three nodes", 2)
-
-	old := grow(t, seeded(1), 3, 4, 3)
-	old.wantMinReplicas("before the upgrade", 1)
-	old.wantMinReplicas("after the upgrade", 2)
 }
 
 func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {

@@ -31,7 +31,7 @@ func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
 	}{
 		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
 			WrongVersion, "upgrade this node first"},
-		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 0, 0 }, WrongVersion, "this cluster needs 1: start this node with a newer release"},
+		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion, "this cluster needs 3: start this node with a newer release"},
 		"no node id":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node id"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
 		"frames to whom it concerns":   {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},

@@ -88,7 +88,7 @@ func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
 		if len(f.waiters) != 2 {
 			t.Fatalf("got %d barriers for three reads in two inputs, want 2", len(f.waiters))
 		}
-		f.waiters[0].Failed(&partition.NotLeaderError{Addr: "leader:1"})
+		f.waiters[0].Failed(&partition.NotLeaderError{Addr: "leader:1", RedisClusterAddr: "leader:1"})
 		for range 2 {
 			if _, moved := errors.AsType[*request.MovedError](f.client.Next().Err); !moved {
 				t.Error("a read behind a failed barrier was not redirected")

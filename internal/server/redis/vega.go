@@ -44,7 +44,7 @@ func handleVegaInfo(s *frontEnd, _ call) {
 	var b infoText
 	b.Add(
 		"vegadb_version", shared.Version,
-		"vegadb_role", s.service.role(),
+		"vegadb_program", s.service.role(),
 		"node_id", nodeID,
 		"cluster_id", clusterID,
 		"clustered", shared.Local.Clustered(),

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -29,7 +30,7 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 		return err
 	}
 	inTransaction := r.Form != request.Single || r.AtLeader || nearWatchedKeys
-	forwards := s.Shared.HasProxy() && (inTransaction || !s.canRedirect())
+	forwards := s.Shared.HasProxy() && (inTransaction || (!s.canRedirect() && !r.FirstSpec().Has(command.NeedsNode)))
 	s.useProxy(forwards)
 	if forwards {
 		// Neither backend knows what the connection has seen through the other one.

@@ -83,7 +83,7 @@ func isRunning(n wire.TopologyNode) bool { return n.State != wire.StateDown }
 func (s *Session) canRedirect() bool {
 	if t, version := s.Shared.Local.Topology(); version != s.portsCheckedAt {
 		s.portsCheckedAt = version
-		s.portMissing = slices.ContainsFunc(t.Nodes, lacksRedisClusterPort)
+		s.portMissing = len(t.Nodes) > 1 && slices.ContainsFunc(t.Nodes, lacksRedisClusterPort)
 	}
 	return !s.portMissing
 }

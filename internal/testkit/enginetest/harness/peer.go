@@ -98,7 +98,7 @@ func (p *Peer) SetLeader(addr string, partitions ...int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, n := range partitions {
-		p.LeaderErrors[n] = &partition.NotLeaderError{Partition: n, Addr: addr}
+		p.LeaderErrors[n] = &partition.NotLeaderError{Partition: n, Addr: addr, RedisClusterAddr: addr}
 	}
 }
 
