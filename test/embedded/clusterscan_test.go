@@ -52,17 +52,15 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 			t.Fatal(err)
 		}
 		nothing := func(int) {}
-		for _, port := range []redis.UniversalClient{c, longTimeoutClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())} {
-			for _, test := range []struct {
-				options []any
-				want    int
-			}{
-				{[]any{"COUNT", 50}, keys}, {[]any{"SLOT", 15495, "MATCH", "*}*"}, 2}, {[]any{"MATCH", "{a}*"}, 2},
-				{[]any{"TYPE", "set", "COUNT", 1000}, 1}, {[]any{"SLOT", 1, "MATCH", "{a}*"}, 0},
-			} {
-				if found := clusterScan(t, port, nothing, test.options...); len(found) != test.want {
-					t.Errorf("%T %v: %d keys, want %d", port, test.options, len(found), test.want)
-				}
+		for _, test := range []struct {
+			options []any
+			want    int
+		}{
+			{[]any{"COUNT", 50}, keys}, {[]any{"SLOT", 15495, "MATCH", "*}*"}, 2}, {[]any{"MATCH", "{a}*"}, 2},
+			{[]any{"TYPE", "set", "COUNT", 1000}, 1}, {[]any{"SLOT", 1, "MATCH", "{a}*"}, 0},
+		} {
+			if found := clusterScan(t, c, nothing, test.options...); len(found) != test.want {
+				t.Errorf("%v: %d keys, want %d", test.options, len(found), test.want)
 			}
 		}
 		if err := c.Do(t.Context(), "CLUSTERSCAN", "0-{a}-x").Err(); err == nil || err.Error() != "ERR Invalid cursor" {

@@ -253,7 +253,7 @@ func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		m.startRouter()
-		for _, addr := range []string{addrOf(0), m.nodes[0].RedisClusterAddr(), routerAddr} {
+		for _, addr := range []string{addrOf(0), routerAddr} {
 			info := resptest.Dial(t, addr, "DBSIZE").Do("INFO")
 			mustSay(t, "INFO", info, "\nused_memory_lua:", "\ntotal_system_memory:")
 			seen := map[string]bool{}

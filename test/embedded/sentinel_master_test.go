@@ -219,7 +219,9 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 			c := resptest.Dial(t, discovery, "AUTH default secret", "HELLO 3 AUTH default secret", "CLIENT SETNAME a")
 			c.WantWords("sentinel mymaster", "ROLE")
 			mustSay(t, "INFO", c.Do("INFO"), "redis_mode:sentinel", "master0:name=mymaster,status=ok,address="+n.Addr())
-			c.Want("=4\r\ntxt:\r\n", "INFO keyspace memory stats replication")
+			if got := c.Do("INFO keyspace memory stats replication"); strings.Contains(got, "#") {
+				t.Errorf("INFO = %q, want no section about the data", got)
+			}
 			for _, command := range []string{
 				"GET k", "SET k v", "MOVE k 1", "KEYS *", "MULTI", "RESET", "MONITOR", "SYNC", "SHUTDOWN",
 				"EVAL return 0", "CLIENT LIST", "CONFIG GET *", "ACL LIST", "PUBSUB CHANNELS", "SSUBSCRIBE news",

@@ -176,7 +176,7 @@ func startPort(t *testing.T, kind, key string, options ...func(*vegadb.Config)) 
 	case "one partition":
 		return vegadbtest.Start(t, append(options, func(c *vegadb.Config) { c.Partitions = 1 })...).Addr()
 	case "many partitions":
-		return vegadbtest.Start(t, options...).Addr()
+		return vegadbtest.Start(t, append(options, func(c *vegadb.Config) { c.Partitions = 12 })...).Addr()
 	}
 	cluster := vegadbtest.StartCluster(t, 3, append(options, func(c *vegadb.Config) {
 		c.Partitions = spreadPartitions
