@@ -75,8 +75,8 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 func servesAllData(t *testing.T, w world) {
 	w.stdin = "select 2\nmset a 1 b 2 c 3 d 4\nmget a b c d\ndbsize\nmulti\nincr a\nexec\nflushdb\n"
 	w.run(t).want(t, exitOK, "OK\nOK\n1\n2\n3\n4\n4\nOK\nQUEUED\n2\nOK\n", "")
-	w.run(t, "cluster", "info").want(t, exitOK, "~cluster_known_nodes:3", "")
-	w.run(t, "CLUSTER", "NODES").want(t, exitOK, "~connected 0-16383", "")
+	w.run(t, "cluster", "info").want(t, exitError, "", "~cluster support disabled")
+	w.run(t, "CLUSTER", "NODES").want(t, exitError, "", "~cluster support disabled")
 }
 
 func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
