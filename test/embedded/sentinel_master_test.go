@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -196,18 +195,6 @@ func TestSentinel_DiscoveryPortLimitsInputAndOutput(t *testing.T) {
 	})
 }
 
-func TestSentinel_NamesTheFirstLeaderUntilAllNodesAreUpgraded(t *testing.T) {
-	onMachines(t, func(t *testing.T, m *machines) {
-		old, _, _ := m.formWithDiscovery(func(_ int, o *node.Options) { o.Cluster.NewestVersion = clusterversion.V2 })
-		resptest.Dial(t, discoveryOf(0)).Want([]any{}, "SENTINEL SENTINELS mymaster")
-		resptest.Dial(t, addrOf(0)).Want("+OK", "SENTINEL FAILOVER mymaster")
-		time.Sleep(time.Second)
-		if master := m.masterAt(0, 1, 2); master == old || master != m.leaderOfB() {
-			t.Errorf("the master has changed from %d to %d, want the new leader %d", old, master, m.leaderOfB())
-		}
-	})
-}
-
 func TestSentinel_ListsSentinelsOfTheSameKindOfPort(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.formWithDiscovery(nil)
@@ -230,8 +217,13 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 				c.MaxConnections = 6
 			})
 			c := resptest.Dial(t, discovery, "AUTH default secret", "HELLO 3 AUTH default secret", "CLIENT SETNAME a")
+			c.WantWords("sentinel mymaster", "ROLE")
+			mustSay(t, "INFO", c.Do("INFO"), "redis_mode:sentinel", "master0:name=mymaster,status=ok,address="+n.Addr())
+			if got := c.Do("INFO keyspace memory stats replication"); strings.Contains(got, "#") {
+				t.Errorf("INFO = %q, want no section about the data", got)
+			}
 			for _, command := range []string{
-				"GET k", "SET k v", "MOVE k 1", "KEYS *", "MULTI", "RESET", "INFO", "MONITOR", "SYNC", "SHUTDOWN",
+				"GET k", "SET k v", "MOVE k 1", "KEYS *", "MULTI", "RESET", "MONITOR", "SYNC", "SHUTDOWN",
 				"EVAL return 0", "CLIENT LIST", "CONFIG GET *", "ACL LIST", "PUBSUB CHANNELS", "SSUBSCRIBE news",
 				"PUBLISH +switch-master forged", "SENTINEL FAILOVER mymaster",
 			} {

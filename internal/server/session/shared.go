@@ -141,7 +141,8 @@ type Shared struct {
 	InFlight         atomic.Int64    // requests whose replies are not in an output buffer yet
 	PlainClients     atomic.Int64    // connections without TLS that tls-optional has admitted
 	BlockedClients   atomic.Int64    // RESP clients that wait for keys
-	Unsent           atomic.Int64    // bytes of replies that wait, a part of buffers
+	Pause            ClientPause
+	Unsent           atomic.Int64 // bytes of replies that wait, a part of buffers
 
 	Background sync.WaitGroup
 	Ctx        context.Context // of the work in the background
@@ -201,7 +202,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 
 // firstClientID returns the number from which a process of a cluster counts its clients. It is random, so that
 // ids are unique without coordination, even before a node has found its cluster, and after a restart. Ids stay below
-// 2^53, so they are exact in JavaScript and Lua. Standalone nodes and those of 0.1.0 count from 1.
+// 2^53, so they are exact in JavaScript and Lua. Standalone nodes count from 1.
 func firstClientID() uint64 {
 	const lowest, choices = 1 << 48, 1 << 52
 	return lowest + rand.Uint64N(choices)
@@ -218,7 +219,7 @@ func (s *Shared) ScriptFlushes() uint64 {
 // Clients returns the connections that CLIENT LIST and CLIENT KILL are about.
 func (s *Shared) Clients() []*Session {
 	return slices.DeleteFunc(s.Sessions.Open(), func(ses *Session) bool {
-		return ses.Disconnecting.Load() || ses.State.FromNode || ses.fromRouter()
+		return ses.Disconnecting.Load() || ses.IsForwarder()
 	})
 }
 
