@@ -14,10 +14,11 @@ import (
 // passes the arguments of a Redis command and a parser of its reply to read or write. These use the
 // same sessions, retries and routes as all other calls.
 type collection struct {
-	c    *Client
-	txn  *Txn // records the versions of the keys that are read; nil: not in a transaction
-	key  string
-	opts []Option
+	c      *Client
+	txn    *Txn // records the versions of the keys that are read; nil: not in a transaction
+	key    string
+	opts   []Option
+	probes bool // its commands are the attempts of a blocking command
 }
 
 func (c *Client) collection(key string, opts []Option) collection {
@@ -39,7 +40,7 @@ func keyCount(args []string) int {
 	switch args[0] {
 	case "SUNION", "SINTER", "SDIFF":
 		return len(args) - 1
-	case "LMOVE":
+	case "LMOVE", "BLMOVE":
 		return 2
 	}
 	return 1
@@ -57,6 +58,9 @@ func runCommand[T any](
 	cl := v.c.begin(wire.OpCommand, v.key)
 	defer v.c.release(cl)
 	cl.req.OpFlags = opFlags
+	if v.probes {
+		cl.req.Flags |= wire.FlagProbe
+	}
 	if err := cl.applyMatching(v.opts); err != nil {
 		return value, err
 	}
@@ -109,9 +113,9 @@ func (cl *call) applyMatching(opts []Option) error {
 const blockTimeout = 30 * time.Second
 
 // popOrWait executes a command that removes or reads elements. With the option WithWait it waits
-// until there are elements. blocking is the command that waits in Redis, such as BLPOP for LPOP.
-// VegaDB does not execute that command, but answers when it would find an element. So no element is
-// sent to a client that has stopped waiting.
+// until there are elements. It then sends the command that waits in Redis, such as BLPOP for LPOP, which
+// is not written to the log if it finds nothing. That command never waits in the native protocol. A separate
+// request waits for an element, so no element is sent to a client that has stopped waiting.
 func popOrWait[T any](
 	ctx context.Context,
 	v collection,
@@ -128,16 +132,22 @@ func popOrWait[T any](
 	if len(opts) == 0 {
 		return runCommand(ctx, v, opFlags, as, args)
 	}
+	attempt := v
+	attempt.probes = true
+	awaited := blocking
+	if blocking[0] == "BLMOVE" { // only the leader of the source can wait for it
+		awaited = []string{"BLPOP", v.key, "0"}
+	}
 	for {
 		// Options.Timeout must not end the command: it may have taken an element just before a long failover.
 		limit, cancel := context.WithTimeout(ctx, retry.DefaultAges().Repeat)
-		value, err := runCommand(limit, v, opFlags, as, args)
+		value, err := runCommand(limit, attempt, opFlags, as, blocking)
 		cancel()
 		if !errors.Is(err, ErrNotFound) {
 			return value, err
 		}
 		limit, cancel = context.WithTimeout(ctx, blockTimeout)
-		_, err = runCommand(limit, v, wire.CommandReads|wire.CommandAwait, asInt, blocking)
+		_, err = runCommand(limit, v, wire.CommandReads|wire.CommandAwait, asInt, awaited)
 		cancel()
 		if err != nil && (ctx.Err() != nil || !errors.Is(err, ErrTimeout)) {
 			return value, err

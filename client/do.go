@@ -112,6 +112,9 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.handovers {
 		cl.req.Flags &^= wire.FlagHandover
 	}
+	if !cn.probes || (cl.try.MayHaveExecuted && cl.req.Writes()) { // only the log knows the outcome of that attempt
+		cl.req.Flags &^= wire.FlagProbe
+	}
 	if !cn.publishers {
 		cl.req.Flags &^= wire.FlagPublisher
 	} else if cl.req.Op == wire.OpPublish {

@@ -46,21 +46,21 @@ func (l List) PushRight(ctx context.Context, elements ...string) (int64, error) 
 // option WithWait it waits for one until ctx ends. No element is lost if the wait is cancelled.
 // After ErrUnknownOutcome, one may have been removed.
 func (l List) PopLeft(ctx context.Context, opts ...Option) (string, error) {
-	return popOrWait(ctx, l.collection, opts, 0, asText, []string{"LPOP", l.key}, []string{"BLPOP", l.key, "0"})
+	return popOrWait(ctx, l.collection, opts, 0, asPopped, []string{"LPOP", l.key}, []string{"BLPOP", l.key, "0"})
 }
 
 // PopRight is PopLeft for the last element.
 func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
-	return popOrWait(ctx, l.collection, opts, 0, asText, []string{"RPOP", l.key}, []string{"BRPOP", l.key, "0"})
+	return popOrWait(ctx, l.collection, opts, 0, asPopped, []string{"RPOP", l.key}, []string{"BRPOP", l.key, "0"})
 }
 
 // PopLeftTo removes the first element, adds it at the right end of another list, and returns it. So
 // a job stays in a list while a worker processes it, and is not lost if the worker dies.
 // Option: WithWait.
 func (l List) PopLeftTo(ctx context.Context, other string, opts ...Option) (string, error) {
-	// The request that waits is not executed. It names only the list, so that list's leader can answer it.
-	return popOrWait(ctx, l.collection, opts, 0, asText,
-		[]string{"LMOVE", l.key, l.c.stored(other), "LEFT", "RIGHT"}, []string{"BLPOP", l.key, "0"})
+	other = l.c.stored(other)
+	return popOrWait(ctx, l.collection, opts, 0, asPopped,
+		[]string{"LMOVE", l.key, other, "LEFT", "RIGHT"}, []string{"BLMOVE", l.key, other, "LEFT", "RIGHT", "0"})
 }
 
 // SetAt replaces the element at a place.

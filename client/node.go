@@ -333,7 +333,7 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 	opts := &l.node.client.opts
 	ours := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: opts.Name,
 		Features: wire.FeaturePush | wire.FeatureSessions | wire.FeatureTimeLimit | wire.FeaturePublisher |
-			wire.FeatureReplyLimit | wire.FeatureHandover | wire.FeatureFlushSessions}
+			wire.FeatureReplyLimit | wire.FeatureHandover | wire.FeatureFlushSessions | wire.FeatureProbe}
 	if opts.NoSessions {
 		ours.Features &^= wire.FeatureSessions
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 
@@ -99,6 +100,17 @@ func asFloat(r *reply) float64 {
 }
 
 func asTexts(r *reply) []string { return listOf(r, asText) }
+
+// asPopped reads the reply of a command such as LPOP, or of one such as BLPOP, which also has the key.
+func asPopped(r *reply) string {
+	if bytes.HasPrefix(r.rest, []byte("*")) {
+		if _, ok := r.array(); !ok {
+			r.missing()
+		}
+		asText(r)
+	}
+	return asText(r)
+}
 
 // listOf reads an array of elements. Null counts as an empty one.
 func listOf[T any](r *reply, as func(*reply) T) []T {

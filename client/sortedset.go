@@ -142,11 +142,15 @@ func asScored(r *reply) []Scored {
 	return all
 }
 
+// asOneScored reads the reply of ZPOPMIN, or that of BZPOPMIN, which begins with the key.
 func asOneScored(r *reply) (one Scored) {
-	all := asScored(r)
-	if len(all) == 0 {
+	switch n, _ := r.array(); n {
+	case 0:
 		r.missing()
-		return one
+	case 3:
+		asText(r)
 	}
-	return all[0]
+	one.Member = asText(r)
+	one.Score = asFloat(r)
+	return one
 }

@@ -9,12 +9,14 @@ import (
 // client, NoteAttempt wakes the key's next remote waiter, whose command therefore comes after this one. It returns
 // like keyqueue.Queues.Arrived.
 func NoteAttempt(queues *keyqueue.Queues, r *request.Request) *keyqueue.Waiter {
-	if !r.Native || r.Form != request.Single || r.Commands[0].Spec.Wait == nil || r.QueuedHere {
+	if !r.Native || r.Form != request.Single || r.Commands[0].Spec.Wait == nil || r.QueuedHere || queues.Empty() {
 		return nil
 	}
 	cmd := &r.Commands[0]
-	for _, key := range cmd.Spec.Wait.SourcesOf(cmd.Spec, cmd.Args) {
-		if waiter := queues.Arrived(cmd.Spec.Wait.Kind, key); waiter != nil {
+	wait := cmd.Spec.Wait
+	consumers := wait.ConsumersOf(cmd.Args)
+	for _, key := range wait.SourcesOf(cmd.Spec, cmd.Args) {
+		if waiter := queues.Arrived(wait.Kind, consumers, key); waiter != nil {
 			return waiter
 		}
 	}

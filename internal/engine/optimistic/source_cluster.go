@@ -157,18 +157,23 @@ func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	ws := s.ws
 	if !s.HasPlaceholders() {
-		return s.copySet.apply(op)
+		return s.applyHere(op)
 	}
 	keys := [][]byte{op.key}
 	if op.cmd.Spec.Merge == command.MergeNone {
 		keys = keysOf(op.cmd)
 	}
-	outcome, err := s.Execute(&remote.Command{Entry: op.entry, Now: ws.now, Limits: op.limits}, keys, s.version())
+	c := &remote.Command{Entry: op.entry, Now: ws.now, Limits: op.limits}
+	if op.probes {
+		c.Args = op.cmd.Args
+		c.Proto = ws.results.w.Proto
+	}
+	outcome, err := s.Execute(c, keys, s.version())
 	switch {
 	case err != nil:
 		return false, s.endAttempt(err)
 	case outcome == nil:
-		return s.copySet.apply(op)
+		return s.applyHere(op)
 	}
 	ws.steps = outcome.Steps
 	ws.results.Result(0, &outcome.Result)
@@ -178,6 +183,17 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	}
 	err = ws.charge(len(op.entry)) // the View keeps the entry, and repeats it in later requests
 	return err == nil && !outcome.Refused, err
+}
+
+// applyHere is apply for a write whose values are all among the copies.
+func (s *clusterSource) applyHere(op writeOp) (applied bool, err error) {
+	if ws := s.ws; op.probes {
+		ws.call.Polls = s.runner.Polls
+		if ws.call.Probe(op.cmd.Spec, op.cmd.Args, ws.results.w, &s.copySet, ws.now) {
+			return false, nil
+		}
+	}
+	return s.copySet.apply(op)
 }
 
 // newValueEntry implements copySource. It refuses a value that is too large to change its partition.

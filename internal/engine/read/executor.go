@@ -176,10 +176,23 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 	}
 	x.counts = spec.Tag != command.TagVegaVersion && !spec.Uncounted
 	x.touches = r.Touches(spec)
+	if spec.Kind == command.KindWrite {
+		x.probe(cmd)
+		return
+	}
 	x.call.Read(spec, cmd.Args, x.out.W, x, x.now, seed)
 	if x.shortReply && x.call.Refusal() == command.ErrReplyLimit {
 		x.stopped = true
 	}
+}
+
+// probe executes a blocking write that is expected to find nothing: see request.Request.MayProbe.
+func (x *executor) probe(cmd *request.Command) {
+	x.counts = false
+	if !x.call.Probe(cmd.Spec, cmd.Args, x.out.W, x, x.now) {
+		x.out.Err = request.ErrElementArrived
+	}
+	x.version = 0 // a version in the reply of a write means that it has changed the key
 }
 
 // runTransaction executes the commands of a transaction, which share the limits.
@@ -331,7 +344,7 @@ func (x *executor) unlock() {
 // commandCall returns the executor's Call, and allocates it if necessary.
 func (x *executor) commandCall() *command.Call {
 	if x.call == nil {
-		x.call = &command.Call{Account: &x.memory}
+		x.call = &command.Call{Account: &x.memory, Polls: x.service.Polls}
 	}
 	return x.call
 }

@@ -23,7 +23,8 @@ import (
 
 // Command is a command for View.Execute.
 type Command struct {
-	// A write has Entry. A read has Args, Proto and InScript.
+	// A write has Entry. A read has Args, Proto and InScript. A write with Args and Proto is a blocking command
+	// that is probed first: see command.Call.Probe. If it finds nothing, the Outcome has its reply and is Refused.
 	Entry    []byte
 	Args     [][]byte
 	Proto    int
@@ -239,19 +240,28 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 	switch {
 	case in.Err() != nil:
 		return in.Err()
-	case len(entry) > 0:
+	case len(args) == 0 && len(entry) > 0:
 		return x.write(entry, limits, out)
 	case len(args) == 0:
 		return exchange.ErrDamaged
 	}
 	spec, err := s.data.Commands.Resolve(args)
-	if err != nil || spec.Kind != command.KindRead {
-		return exchange.ErrDamaged
-	}
 	w := resp.Writer{Proto: proto}
-	call := command.Call{InScript: inScript, Limits: limits}
+	call := command.Call{InScript: inScript, Limits: limits, Polls: s.data.Polls}
 	call.SetCheckpoint(x)
-	call.Read(spec, args, &w, x, x.now, rand.Uint64()|1)
+	switch {
+	case err != nil:
+		return exchange.ErrDamaged
+	case spec.Kind == command.KindRead:
+		call.Read(spec, args, &w, x, x.now, rand.Uint64()|1)
+	case spec.Wait == nil:
+		return exchange.ErrDamaged
+	case call.Probe(spec, args, &w, x, x.now):
+		x.Refused = true
+		x.Result.Kind = command.ResultReply
+	default:
+		return x.write(entry, limits, out)
+	}
 	if spec.Uncounted {
 		x.Hits = 0
 		x.Misses = 0

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -171,6 +172,31 @@ func AwaitGrant(
 		err = done.wait(ctx)
 	}
 	return grant, err
+}
+
+// ReadMark is a moment on the clock of the Raft loop.
+type ReadMark int64
+
+// MarkRead returns the current moment, for ConfirmedSince.
+func (p *Partition) MarkRead() ReadMark {
+	if p.Mode() != ModeRaft {
+		return math.MaxInt64
+	}
+	return ReadMark(p.raft.nowMs())
+}
+
+// ConfirmedSince reports whether this node leads p, and has completed a read round that began after mark. That
+// round is a valid read barrier for any request that had arrived at mark.
+func (p *Partition) ConfirmedSince(mark ReadMark) bool {
+	return p.raft.Leads() && p.raft.shared.FreshAt.Load() > int64(mark)
+}
+
+// LedForMs returns how long this node has led p's Raft group without interruption, or 0 if it does not lead.
+func (p *Partition) LedForMs() int64 {
+	if !p.raft.Leads() {
+		return 0
+	}
+	return p.raft.nowMs() - p.raft.ledSince.Load()
 }
 
 // Complete returns an index up to which all entries are in p's table. Unlike Applied, it is never too

@@ -47,6 +47,8 @@ const (
 	FeatureHandover Features = 1 << 5
 	// FeatureFlushSessions: FLUSH may have a session, too. Other servers ignore it, and would flush again.
 	FeatureFlushSessions Features = 1 << 6
+	// FeatureProbe: the server knows FlagProbe.
+	FeatureProbe Features = 1 << 7
 )
 
 // ClientHello is the first message of a client.

@@ -19,8 +19,9 @@ const (
 	FlagPublisher   Flags = 1 << 9  // u64 id, u64 request, u64 generation
 	FlagReplyLimit  Flags = 1 << 10 // u32 bytes
 	FlagHandover    Flags = 1 << 11 // u16 ms
+	FlagProbe       Flags = 1 << 12 // no field: no earlier attempt of this blocking command can take effect
 
-	knownFlags = FlagHandover<<1 - 1
+	knownFlags = FlagProbe<<1 - 1
 )
 
 // SessionID identifies a native client across connections. It consists of the creation time (a big-endian

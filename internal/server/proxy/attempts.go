@@ -100,6 +100,9 @@ func (p *partitionRequest) attempt() {
 	p.needsCoordinator = false
 	p.mayHaveExecutedBefore = p.mayHaveExecuted
 	p.setHandoverFlag()
+	if p.mayHaveExecuted {
+		p.req.Flags &^= wire.FlagProbe // the Go client does the same in its retries
+	}
 	p.dropReply()
 	if len(f.parts) == 1 {
 		p.reply.Body = f.clientReply.W.Buf[:0]

@@ -21,6 +21,10 @@ import (
 // element. Then the proxy makes another attempt. The long poll changes no data. So no element is lost if the
 // client disconnects meanwhile, and the poll can be repeated after a failure of the leader.
 //
+// An attempt that finds nothing is not written to the log (wire.FlagProbe). The first poll ends at the command's
+// timeout, and the leader then reports whether the keys were empty. If they were, the client is an idle worker, and
+// its next command on the same keys begins with the poll. So an idle worker costs one request per timeout.
+//
 // An attempt that gets no answer may have taken an element. So it is repeated under its idempotency key for as
 // long as the client waits, not only for request-timeout. If the client stops waiting first, or the partition no
 // longer knows the key, the reply says that the outcome is unknown.
@@ -38,6 +42,8 @@ const (
 	awaitTime = 30 * time.Second
 	// awaitPause is the backoff after a long poll has failed.
 	awaitPause = 50 * time.Millisecond
+	// proofTime is how long the timeout of a command may be delayed by the replies to its polls.
+	proofTime = 100 * time.Millisecond
 	// withdrawTime is the timeout of the request that cancels a long poll.
 	withdrawTime = time.Second
 	// forever is the limit of a command that waits without a timeout.
@@ -75,7 +81,8 @@ type waiter struct {
 	shortcut [][]byte
 
 	shortcutDue, commandDue bool // the attempts that Next has yet to return
-	tried                   bool // Next has returned the whole command
+	tried                   bool // Next has returned the whole command, or has skipped it
+	provenEmpty             bool // the leaders have proven that the keys were empty
 	// sawElement is set once a leader has reported an element for the command.
 	sawElement atomic.Bool
 }
@@ -91,6 +98,8 @@ type source struct {
 	reservesElement bool
 	attempted       chan struct{} // closed after the attempt; it is replaced before each Run
 	state           atomic.Uint32
+	polls           int  // counts the calls of Run, including the current one
+	endsAtTimeout   bool // the current poll lasts until the command's timeout
 }
 
 // States of a source.
@@ -98,6 +107,7 @@ const (
 	sourceIdle     = iota
 	sourceWaiting  // its request is in progress
 	sourceAnswered // the waiter has not made an attempt since the answer
+	sourceEmpty    // the command has timed out, and the leader has proven that the keys were empty
 )
 
 // Await implements request.Backend.
@@ -109,10 +119,20 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	w.until = time.Now().Add(cmp.Or(limit, forever))
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Tag != command.TagXRead || !slices.ContainsFunc(cmd.Args, isLastID)
-	w.shortcutDue = true
-	w.commandDue = true
+	w.tried = c.idleKeys != 0 && c.idleKeys == w.fingerprint()
+	w.shortcutDue = !w.tried
+	w.commandDue = !w.tried
 	c.blocked = w
 	return w
+}
+
+// fingerprint identifies the command's keys in any order, and is never 0. A collision only costs a round trip.
+func (w *waiter) fingerprint() uint64 {
+	sum := uint64(1)
+	for key := range w.cmd.Keys {
+		sum += uint64(ring.Slot(key))
+	}
+	return sum
 }
 
 // Next implements request.Waiter.
@@ -241,6 +261,8 @@ func (w *waiter) pollSources() {
 		if s.reservesElement {
 			s.attempted = make(chan struct{})
 		}
+		s.polls++
+		s.endsAtTimeout = s.polls == 1 && time.Until(w.until) < awaitTime
 		w.conn.cluster.Start(s)
 	}
 }
@@ -277,6 +299,27 @@ func (w *waiter) isAuthorized() bool {
 // Waits implements request.Waiter.
 func (w *waiter) Waits() bool { return w.tried || (w.local != nil && w.local.Waits()) }
 
+// Emptiness implements request.Waiter.
+func (w *waiter) Emptiness(now int64) request.Emptiness {
+	if w.local != nil {
+		return w.local.Emptiness(now)
+	}
+	if len(w.sources) == 0 {
+		return request.EmptinessUnknown
+	}
+	result := request.EmptinessProven
+	for _, s := range w.sources {
+		switch state := s.state.Load(); {
+		case state == sourceWaiting && s.endsAtTimeout:
+			result = request.EmptinessPending
+		case state != sourceEmpty:
+			return request.EmptinessUnknown
+		}
+	}
+	w.provenEmpty = result == request.EmptinessProven
+	return result
+}
+
 // MerelyWaits reports whether the keys of the client's blocking command were empty when this server last knew their
 // state. Such a command makes attempts all the same: at its start, after a failed poll, and at its timeout.
 // foundNothing is set if one of them has returned nil.
@@ -311,6 +354,10 @@ func (w *waiter) Leave(served bool) {
 	}
 	w.conn.blocked = nil
 	w.conn.lastWaitFailed = !served
+	w.conn.idleKeys = 0
+	if w.provenEmpty {
+		w.conn.idleKeys = w.fingerprint()
+	}
 	w.cancel()
 }
 
@@ -325,26 +372,42 @@ func (w *waiter) Run() {
 	w.wake()
 }
 
-// Run implements Task. The source is answered when the leader has something for the command, or after
-// awaitTime.
+// Run implements Task. The source is answered when the leader has something for the command, at the command's
+// timeout, or after awaitTime.
 func (s *source) Run() {
 	w := s.waiter
 	attempted := s.attempted
+	endsAtTimeout := s.endsAtTimeout
 	req := newCommandRequest(wire.CommandReads|wire.CommandAwait, s.args)
 	req.Flags = wire.FlagSession // the session only identifies the poll, so that it can be canceled
 	req.Sequence = 1
 	rand.Read(req.Session[8:])
-	_, err := w.send(s.ctx, awaitTime, s.key, req)
-	abandoned := err != nil && s.ctx.Err() != nil
+	if s.polls == 1 { // later polls follow an attempt, which has reported any error
+		req.Flags |= wire.FlagProbe
+	}
+	timeout := awaitTime
+	if endsAtTimeout {
+		left := max(time.Until(w.until), 0)
+		req.Flags |= wire.FlagDeadline | wire.FlagTimeLimit // so the Go client does not replace the deadline
+		req.DeadlineMs = uint32((left + request.AwaitMargin).Milliseconds() + 1)
+		timeout = left + proofTime
+	}
+	reply, err := w.send(s.ctx, timeout, s.key, req)
+	abandoned := err != nil && (endsAtTimeout || s.ctx.Err() != nil)
 	if err != nil && !abandoned {
 		time.Sleep(awaitPause) // the partition may have no leader at present
 	}
-	if err == nil {
+	hasElement := err == nil && string(reply) == ":1\r\n"
+	if hasElement {
 		w.sawElement.Store(true)
 	}
-	s.state.Store(sourceAnswered)
+	if err == nil && endsAtTimeout && request.IsNull(reply) {
+		s.state.Store(sourceEmpty)
+	} else {
+		s.state.Store(sourceAnswered)
+	}
 	w.wake()
-	if err == nil && s.reservesElement {
+	if hasElement && s.reservesElement {
 		select {
 		case <-attempted:
 		case <-s.ctx.Done():
@@ -354,6 +417,7 @@ func (s *source) Run() {
 	}
 	// Cancel the poll, so that the leader no longer reserves an element for this client. If this request fails,
 	// the reservation expires.
+	req.Flags = wire.FlagSession
 	req.Sequence = 2
 	req.Acknowledged = 1
 	spec := w.cmd.Spec

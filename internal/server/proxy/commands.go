@@ -103,6 +103,9 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	f.ownDeadline = spec.Kind == command.KindEngine
 	f.onWorker = to.partition == AnyPartition
 	f.waiter = c.blocked
+	if f.waiter != nil {
+		f.parts[0].req.Flags |= wire.FlagProbe
+	}
 	return f
 }
 

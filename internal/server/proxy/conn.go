@@ -49,7 +49,9 @@ type ConnBackend struct {
 	blocked     *waiter              // the client's blocking command; nil: none
 	// lastWaitFailed is set if the client's previous blocking command has ended without an element.
 	lastWaitFailed bool
-	nowMs          int64 // unix ms at which the current input or the current replies arrived
+	// idleKeys is the fingerprint of that command's keys if they were proven to be empty at its timeout, or else 0.
+	idleKeys uint64
+	nowMs    int64 // unix ms at which the current input or the current replies arrived
 
 	mu      sync.Mutex
 	arrived []*partitionRequest // their attempts have ended; guarded by mu

@@ -34,8 +34,9 @@ type blocked struct {
 	repeat    bool
 	// untried has the remaining parts of an attempt with very many keys.
 	untried [][][]byte
-	// Only an attempt proves that the keys were empty: a waiter may see a pop that is not durable, or leave an
-	// element to an earlier waiter that never takes it. So the timeout makes a last attempt if none found nothing.
+	// Waiting does not prove that the keys were empty: a waiter may see a pop that is not durable, or leave an
+	// element to an earlier waiter that never takes it. So the timeout makes a last attempt, unless an earlier attempt
+	// has found nothing or the waiter has a proof.
 	foundNothing  bool
 	isLastAttempt bool
 
@@ -137,6 +138,18 @@ func (b *blocked) handleEvents() {
 		events &^= eventLate
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventLate) })
 	}
+	if events&eventLate != 0 && !b.attempting && !b.over {
+		switch b.waiter.Emptiness(b.s.conn.Now) {
+		case request.EmptinessProven:
+			b.foundNothing = true
+		case request.EmptinessPending:
+			isDue := !b.deadline.IsZero() && !time.Now().Before(b.deadline) // CLIENT UNBLOCK does not wait
+			if isDue && events&^eventWoken == eventLate {
+				b.postponed = eventLate
+				return
+			}
+		}
+	}
 	if events&eventLate != 0 && !b.foundNothing && !b.attempting {
 		events &^= eventLate
 		b.isLastAttempt = true
@@ -218,8 +231,8 @@ func (b *blocked) next() (args [][]byte, refusal []byte) {
 	return b.attempted, refusal
 }
 
-// keysPerAttempt limits the keys in one request. An attempt is a write, which delays its partition even if it finds
-// nothing. A lower limit would cost more commits.
+// keysPerAttempt limits the keys in one request. An attempt can be a write, which delays its partition while it
+// looks at the keys. A lower limit would cost more round trips.
 const keysPerAttempt = 2048
 
 // divideAttempt moves the keys beyond keysPerAttempt to further requests.

@@ -190,7 +190,7 @@ func doXInfoConsumers(c *command.Call) {
 		if x.active != -1 {
 			inactive = c.Now - x.active
 		}
-		w.Pairs("name", x.name, "pending", x.pending(), "idle", max(c.Now-x.seen, 0), "inactive", inactive)
+		w.Pairs("name", x.name, "pending", x.pending(), "idle", x.idle(c, c.Args[2]), "inactive", inactive)
 	}
 }
 
@@ -250,7 +250,7 @@ func doXInfoStream(c *command.Call) {
 	if full {
 		more = []any{
 			"entries", func() { writeEntries(c, s, streamID{}, maxStreamID, count, false) },
-			"groups", func() { s.writeGroups(c.W, count) },
+			"groups", func() { s.writeGroups(c, count) },
 		}
 	} else {
 		more = []any{
@@ -287,7 +287,8 @@ func (s *stream) writeEntryAt(w *resp.Writer, place int) {
 }
 
 // writeGroups writes the groups of XINFO STREAM FULL, with at most count pending entries each; -1: all.
-func (s *stream) writeGroups(w *resp.Writer, count int64) {
+func (s *stream) writeGroups(c *command.Call, count int64) {
+	w := c.W
 	all := s.groups()
 	w.Array(len(all))
 	for _, g := range all {
@@ -299,19 +300,20 @@ func (s *stream) writeGroups(w *resp.Writer, count int64) {
 			"pel-count", g.count(g.groupKey(sidePending)),
 			"nacked-count", g.count(g.groupKey(sideOwned, noConsumer)),
 			"pending", func() { g.writePending(w, nil, count) },
-			"consumers", func() { g.writeConsumers(w, count) },
+			"consumers", func() { g.writeConsumers(c, count) },
 		)
 	}
 }
 
 // writeConsumers is writeGroups for the consumers of a group.
-func (g *group) writeConsumers(w *resp.Writer, count int64) {
+func (g *group) writeConsumers(c *command.Call, count int64) {
+	w := c.W
 	all := g.consumers()
 	w.Array(len(all))
 	for _, x := range all {
 		w.Pairs(
 			"name", x.name,
-			"seen-time", x.seen,
+			"seen-time", x.lastSeen(c, c.Args[2]),
 			"active-time", x.active,
 			"pel-count", x.pending(),
 			"pending", func() { g.writePending(w, x, count) },

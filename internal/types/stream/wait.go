@@ -2,6 +2,7 @@ package stream
 
 import (
 	"math"
+	"strconv"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -10,8 +11,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// waitForStreams is for XREAD and XREADGROUP with BLOCK.
-var waitForStreams = &command.Wait{Kind: store.KindStream, Limit: streamLimit, Ready: readyStreams}
+// waitForStreams is for XREAD with BLOCK, and waitInGroup for XREADGROUP.
+var (
+	waitForStreams = &command.Wait{Kind: store.KindStream, Limit: streamLimit, Ready: readyStreams}
+	waitInGroup    = &command.Wait{
+		Kind: store.KindStream, Limit: streamLimit, Ready: readyStreams, Consumers: competingConsumers,
+	}
+)
+
+// competingConsumers is Wait.Consumers. Its result includes the argument of CLAIM, because a consumer that finds
+// nothing proves nothing for a consumer that may claim more.
+func competingConsumers(args [][]byte) string {
+	r := streamRead{idle: -1}
+	_ = r.parse(args) // an invalid request never waits
+	return strconv.FormatInt(r.idle, 10) + " " + string(r.group)
+}
 
 func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Error) {
 	var r streamRead
@@ -22,23 +36,39 @@ func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Erro
 	return parse.Milliseconds(float64(ms)), true, nil
 }
 
-// readyStreams is Wait.Ready. The first XREADGROUP is always executed, because it also records that
-// the consumer exists.
+// readyStreams is Wait.Ready.
 func readyStreams(c *command.Call, again bool) command.Found {
 	var r streamRead
 	if r.parse(c.Args) != nil {
-		return command.Found{}
-	}
-	found := command.Found{Args: c.Args, Key: r.keys[0], N: math.MaxInt}
-	if r.group != nil && !again {
-		return found
+		return command.Found{Args: c.Args} // the reply is the error
 	}
 	sources, ok := r.open(c)
 	switch {
-	case !ok && r.group != nil: // its group is gone, and the reply says so
-		return found
-	case !ok:
+	case r.group == nil && !ok:
 		return command.Found{}
+	case !ok: // the group is gone, so all its consumers get an error
+		return command.Found{Args: c.Args, Key: r.keys[0], N: math.MaxInt}
+	case r.group != nil:
+		return r.readyInGroup(c, sources, again)
+	}
+	ids := make([][]byte, len(sources))
+	for i := range sources {
+		x := &sources[i]
+		if x.ready() {
+			return command.Found{Args: c.Args, Key: x.key, N: math.MaxInt}
+		}
+		ids[i] = x.after.text(nil) // $ means the end of the stream at this moment
+	}
+	return command.Found{IDs: ids}
+}
+
+// readyInGroup is Wait.Ready for a valid XREADGROUP. A new request that finds nothing counts as a poll.
+func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, again bool) command.Found {
+	for i := range sources {
+		x := &sources[i]
+		if !x.new || (!again && x.group.mustLogPoll(r.consumer, c.Now)) {
+			return command.Found{Args: c.Args}
+		}
 	}
 	due := int64(math.MaxInt64)
 	for i := range sources {
@@ -47,21 +77,53 @@ func readyStreams(c *command.Call, again bool) command.Found {
 			due = min(due, x.group.nextIdle(c, r.idle))
 		}
 		if x.ready() || due <= c.Now {
-			found.Key = x.key
-			return found
+			return command.Found{Args: c.Args, Key: x.key, N: x.group.consumersNeeded(r.count)}
 		}
 	}
-	switch {
-	case due != math.MaxInt64:
+	for _, key := range r.keys {
+		if !again && !c.Polls.Record(key, r.group, r.consumer, c.Now) {
+			return command.Found{Args: c.Args}
+		}
+	}
+	if due != math.MaxInt64 {
 		return command.Found{At: due}
-	case r.group != nil:
-		return command.Found{}
 	}
-	ids := make([][]byte, len(sources))
-	for i := range sources { // $ means the end of the stream at this moment
-		ids[i] = sources[i].after.text(nil)
+	return command.Found{}
+}
+
+// consumersNeeded returns how many requests with this COUNT it takes to deliver the new entries, but at least 1.
+func (g *group) consumersNeeded(count int64) int {
+	entries := int64(g.Len() - g.BelowKey(g.entryKey(g.last), true))
+	if count < 0 || entries == 0 {
+		return 1
 	}
-	return command.Found{IDs: ids}
+	return int((entries-1)/count + 1)
+}
+
+// mustLogPoll reports whether a poll is a write even if it finds nothing, because it creates its consumer or
+// refreshes the consumer's stored time.
+func (g *group) mustLogPoll(name []byte, now int64) bool {
+	x := g.consumer(name)
+	return x == nil || now-x.seen >= command.MaxUnloggedPolling.Milliseconds()
+}
+
+// lastSeen returns the time of the consumer's latest known attempt to read or claim. key is that of its stream.
+func (r *consumer) lastSeen(c *command.Call, key []byte) int64 {
+	if c.Polls == nil {
+		return r.seen
+	}
+	return max(r.seen, c.Polls.Latest(key, r.group.name, r.name))
+}
+
+// idle returns a lower bound for the ms since the consumer's latest attempt. Programs delete idle consumers together
+// with their pending entries, so the result allows for the polls that only an earlier leader has seen.
+func (r *consumer) idle(c *command.Call, key []byte) int64 {
+	seen := r.lastSeen(c, key)
+	if c.Polls != nil {
+		mayHavePolled := min(r.seen+command.MaxUnloggedPolling.Milliseconds(), c.Polls.CompleteSince(key, c.Now))
+		seen = max(seen, mayHavePolled)
+	}
+	return max(c.Now-seen, 0)
 }
 
 // nextIdle returns when the first pending entry has been idle for so many ms, in unix ms;

@@ -1,0 +1,72 @@
+package dataset
+
+import (
+	"hash/maphash"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+)
+
+// maxPolls limits each generation of polls to about 1 MiB.
+const maxPolls = 1 << 15
+
+// polls implements command.Polls in the memory of a leader. It keeps the times of the consumers by the hashes of
+// their names. When the newer generation is full, the older one is dropped.
+type polls struct {
+	data *Dataset
+	seed maphash.Seed
+
+	mu           sync.Mutex // guards the following fields
+	newer, older map[uint64]int64
+	newerSince   int64 // when the newer generation began
+	since        int64 // no poll after this time has been dropped
+}
+
+func (p *polls) hash(key, group, consumer []byte) uint64 {
+	return maphash.Comparable(p.seed, [...]uint64{
+		maphash.Bytes(p.seed, key), maphash.Bytes(p.seed, group), maphash.Bytes(p.seed, consumer),
+	})
+}
+
+// allLogged reports whether the cluster may have old nodes, whose XINFO shows only the polls in the log.
+func (p *polls) allLogged() bool { return p.data.ClusterVersion.Current() < clusterversion.V4 }
+
+// Record implements command.Polls.
+func (p *polls) Record(key, group, consumer []byte, now int64) bool {
+	if p.allLogged() {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.newer == nil || len(p.newer) == maxPolls {
+		if p.older != nil {
+			p.since = p.newerSince
+		}
+		p.older = p.newer
+		p.newer = map[uint64]int64{}
+		p.newerSince = now
+	}
+	p.newer[p.hash(key, group, consumer)] = now
+	return true
+}
+
+// Latest implements command.Polls.
+func (p *polls) Latest(key, group, consumer []byte) int64 {
+	hash := p.hash(key, group, consumer)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(p.newer[hash], p.older[hash])
+}
+
+// CompleteSince implements command.Polls.
+func (p *polls) CompleteSince(key []byte, now int64) (since int64) {
+	if p.allLogged() {
+		return 0
+	}
+	if partition := p.data.Partition(key); !partition.IsStandalone() {
+		since = now - partition.LedForMs()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(since, p.since)
+}
