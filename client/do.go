@@ -76,8 +76,10 @@ func (cl *call) setDeadline(deadline time.Time) bool {
 	if left <= 0 {
 		return false
 	}
-	cl.req.Flags |= wire.FlagDeadline
-	cl.req.DeadlineMs = uint32(min(left/time.Millisecond+1, 1<<31))
+	if cl.req.Flags&wire.FlagTimeLimit == 0 { // otherwise a proxy has chosen the time
+		cl.req.Flags |= wire.FlagDeadline
+		cl.req.DeadlineMs = uint32(min(left/time.Millisecond+1, 1<<31))
+	}
 	return true
 }
 

@@ -188,9 +188,9 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 // applyHere is apply for a write whose values are all among the copies.
 func (s *clusterSource) applyHere(op writeOp) (applied bool, err error) {
 	if ws := s.ws; op.probes {
-		ws.call.Polls = s.runner.Polls
-		if ws.call.Probe(op.cmd.Spec, op.cmd.Args, ws.results.w, &s.copySet, ws.now) {
-			return false, nil
+		ws.prepareCall(ws.results.w, op.cmd)
+		if ws.call.Probe(op.cmd.Spec, op.cmd.Args, ws.results.w, &ws.finder, ws.now) {
+			return false, ws.finder.err
 		}
 	}
 	return s.copySet.apply(op)
