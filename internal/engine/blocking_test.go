@@ -289,6 +289,29 @@ func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	resptest.Check(t, second.Ready(), []any{"a", "1"})
 }
 
+func TestBLPop_OnAnEmptyListIsALinearizableRead(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	pusher := h.Connect()
+	c.Do("VEGA CONSISTENCY local")
+	pusher.Try("RPUSH a 1") // an earlier leader may have acknowledged this push
+	got := c.Try("BLPOP a 0.001")
+	awaitWaiting := func(what string, wantReads, wantWrites int) {
+		t.Helper()
+		suite.Eventually(t, what, func() bool {
+			got += c.Ready()
+			reads, writes := p.Waiting()
+			return got != "" || (reads == wantReads && writes == wantWrites)
+		})
+	}
+	awaitWaiting("the read barrier of the timeout", 1, 1)
+	p.Commit(1)
+	p.Grant(0, nil)
+	awaitWaiting("the pop", 0, 1)
+	p.Commit(1)
+	resptest.Check(t, got+c.Ready(), []any{"a", "1"})
+}
+
 func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	c := h.Connect()

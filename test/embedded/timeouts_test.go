@@ -212,6 +212,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 	)
 	for pop, setup := range map[string]string{
 		"BLPOP q 0":                   list,
+		"BRPOP q 0": "RPUSH q first", // the retry finds the list empty
 		"BLPOP q 60":                  list,
 		"BLPOP empty q 0":             list,
 		"BLMOVE q taken LEFT RIGHT 0": list,
@@ -235,7 +236,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 	}
 	bubble.Run(t, "Go client", func(t *testing.T) {
 		addr, mute := startMutable(t)
-		dialRESP3(t, addr).WantWords("2", list)
+		dialRESP3(t, addr).WantWords("1", "RPUSH q first")
 		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
 		mute(3 * requestTimeout)
 		if element, err := db.List("q").PopLeft(t.Context(), client.WithWait()); element != "first" {

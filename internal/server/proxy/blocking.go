@@ -43,7 +43,7 @@ const (
 	// awaitPause is the backoff after a long poll has failed.
 	awaitPause = 50 * time.Millisecond
 	// proofTime is how long the timeout of a command may be delayed by the replies to its polls.
-	proofTime = 100 * time.Millisecond
+	proofTime = request.MaxTimeoutSlack + 100*time.Millisecond
 	// withdrawTime is the timeout of the request that cancels a long poll.
 	withdrawTime = time.Second
 	// forever is the limit of a command that waits without a timeout.
@@ -321,7 +321,7 @@ func (w *waiter) Emptiness(now int64) request.Emptiness {
 }
 
 // MerelyWaits reports whether the keys of the client's blocking command were empty when this server last knew their
-// state. Such a command makes attempts all the same: at its start, after a failed poll, and at its timeout.
+// state. Such a command may make attempts anyway: at its start, after a failed poll, and at its timeout.
 // foundNothing is set if one of them has returned nil.
 func (c *ConnBackend) MerelyWaits(foundNothing bool) bool {
 	w := c.blocked

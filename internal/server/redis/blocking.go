@@ -70,7 +70,7 @@ func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
 	}
 	b := &blocked{s: s, spec: spec, args: request.CloneArgs(args), pending: s.conn.NewPendingReply()}
 	if limit > 0 {
-		b.deadline = time.Now().Add(limit)
+		b.deadline = time.Now().Add(request.AlignTimeout(limit))
 	}
 	b.event = s.conn.NewSignal(b.handleEvents)
 	b.pending.Charge(s.conn.Memory.Request) // once more, for its place in the queue of each key

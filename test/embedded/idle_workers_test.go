@@ -1,0 +1,203 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// queueServer is a single node or a cluster, with the addresses of its nodes and of a router.
+type queueServer struct {
+	nodes []*vegadb.Node
+	addrs []string
+}
+
+// onQueueServers runs a test on a single node, and on a cluster whose leaders are spread.
+func onQueueServers(t *testing.T, test func(*testing.T, *queueServer)) {
+	t.Parallel()
+	run := func(t *testing.T, nodes ...*vegadb.Node) {
+		s := &queueServer{nodes: nodes}
+		for _, n := range nodes {
+			s.addrs = append(s.addrs, n.Addr())
+		}
+		s.addrs = append(s.addrs, inprocess.StartRouter(t, s.addrs).Addr())
+		test(t, s)
+	}
+	bubble.Run(t, "single node", func(t *testing.T) { run(t, vegadbtest.Start(t)) })
+	bubble.Run(t, "cluster", func(t *testing.T) {
+		cluster := startThreeNodes(t, spreadPartitions)
+		keepLeadersSpread(t, cluster)
+		time.Sleep(time.Minute) // simulated: the leaders have moved
+		run(t, cluster.Nodes()...)
+	})
+}
+
+// entriesOf returns the number of log entries that the nodes write during a function.
+func (s *queueServer) entriesOf(work func()) uint64 {
+	count := func() (n uint64) {
+		for _, node := range s.nodes {
+			if facts := node.Facts(); facts.Cluster != nil {
+				n += facts.Cluster.Raft.Applied
+			} else {
+				n += facts.Log.Records
+			}
+		}
+		return n
+	}
+	before := count()
+	work()
+	return count() - before
+}
+
+func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
+	keys := strings.NewReplacer("@a", keyInPartition("a", 1), "@b", keyInPartition("b", 2),
+		"@s", keyInPartition("s", 3), "@t", keyInPartition("t", 4))
+	onQueueServers(t, func(t *testing.T, s *queueServer) {
+		admin := dialRESP3(t, s.addrs[0])
+		large := strings.Repeat("x", 300<<10) // a coordinator leaves this stream at its leader
+		for _, key := range []string{keys.Replace("@s"), keys.Replace("@t")} {
+			admin.Want("1-1", "XADD", key, "1-1", "f", large)
+			admin.Want("+OK", "XGROUP CREATE", key, "g $")
+			admin.Want(nil, "XREADGROUP GROUP g c BLOCK 1 STREAMS", key, ">")
+			admin.Want(0, "XGROUP CREATECONSUMER", key, "g c") // it exists already
+		}
+		for _, addr := range s.addrs {
+			c := dialRESP3(t, addr, "VEGA CONSISTENCY local")
+			for _, pop := range []string{
+				"BLPOP @a 0.1", "BRPOP @a @b 0.1", "BLMOVE @a @b LEFT LEFT 0.1", "BRPOPLPUSH @a @a 0.1",
+				"BLMPOP 0.1 2 @b @a LEFT", "BZPOPMIN @b 0.1", "BZMPOP 0.1 2 @a @b MAX",
+				"XREAD BLOCK 100 STREAMS @s @t $ $", "XREADGROUP GROUP g c BLOCK 100 STREAMS @s >",
+				"XREADGROUP GROUP g c BLOCK 100 STREAMS @s @t > >",
+			} {
+				n := s.entriesOf(func() {
+					for range 3 {
+						c.Want(nil, keys.Replace(pop))
+					}
+				})
+				if n != 0 {
+					t.Errorf("%s at %s has written %d log entries, want none", pop, addr, n)
+				}
+			}
+			db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+			n := s.entriesOf(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if element, err := db.List("jobs").PopLeft(ctx, client.WithWait()); err == nil {
+					t.Errorf("PopLeft returned %q, want a timeout", element)
+				}
+			})
+			if n != 0 {
+				t.Errorf("PopLeft at %s has written %d log entries, want none", addr, n)
+			}
+		}
+	})
+}
+
+// An idle worker's next command begins with its long poll, which must notice what an attempt would.
+func TestBlockingPop_OfAnIdleWorkerSeesWhatHasChanged(t *testing.T) {
+	onQueueServers(t, func(t *testing.T, s *queueServer) {
+		other := dialRESP3(t, s.addrs[0])
+		for _, addr := range s.addrs {
+			for change, want := range map[string]any{"RPUSH b job": []any{"b", "job"}, "SET b 1": "-WRONGTYPE..."} {
+				worker := dialRESP3(t, addr)
+				worker.Send("BLPOP a b 1")
+				time.Sleep(time.Second / 2)
+				other.Want(0, "EXISTS a b") // its read rounds let the leaders prove that the keys are empty
+				worker.WantNext(nil)
+				other.Do(change)
+				worker.Want(want, "BLPOP a b 1")
+				other.Do("DEL b")
+			}
+		}
+	})
+}
+
+func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
+	onQueueServers(t, func(t *testing.T, s *queueServer) {
+		producer := dialRESP3(t, s.addrs[0], "XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $")
+		wait := func(i int, command string) *resptest.Client {
+			c := dialRESP3(t, s.addrs[i%len(s.addrs)])
+			c.Send(command)
+			time.Sleep(100 * time.Millisecond) // simulated: it has its place
+			return c
+		}
+		var inG, inH, readers []*resptest.Client
+		for i := range 12 {
+			inG = append(inG, wait(i, fmt.Sprintf("XREADGROUP GROUP g c%d COUNT 1 BLOCK 0 STREAMS s >", i)))
+			inH = append(inH, wait(i, fmt.Sprintf("XREADGROUP GROUP h c%d BLOCK 0 CLAIM 99999 STREAMS s >", i)))
+			readers = append(readers, wait(i, "XREAD COUNT 1 BLOCK 0 STREAMS s $"))
+		}
+		wantEntry := func(id string, clients ...*resptest.Client) {
+			t.Helper()
+			for _, c := range clients {
+				if reply := c.Receive(); !strings.Contains(reply, id) {
+					t.Errorf("a consumer got %q, want the entry %s", reply, id)
+				}
+			}
+		}
+		n := s.entriesOf(func() {
+			producer.Want("1-1", "XADD s 1-1 f v")
+			wantEntry("1-1", append(readers, inG[0], inH[0])...)
+			time.Sleep(time.Second)
+		})
+		if n > 3 {
+			t.Errorf("XADD has caused %d log entries, want its own and one for each group", n)
+		}
+
+		inG[1].Conn.Close()
+		producer.DoAll("MULTI", "XADD s 2-1 f v", "XADD s 2-2 f v", "XADD s 2-3 f v", "EXEC")
+		wantEntry("2-", inG[2], inG[3], inG[4])
+		wantEntry("2-3", inH[1])
+		producer.Want(1, "XGROUP DESTROY s g")
+		for _, c := range inG[5:] {
+			c.WantNext("-NOGROUP...")
+		}
+	})
+}
+
+func TestXInfo_NeverShowsAPollingConsumerAsIdle(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		leader := m.leaderOfB()
+		survivor := (leader + 1) % 3
+		worker := resptest.Dial(t, addrOf(survivor), "XGROUP CREATE b g $ MKSTREAM")
+		wantIdle := func(node int, low, high time.Duration) {
+			t.Helper()
+			var ms int
+			reply := resptest.Dial(t, addrOf(node)).Words("XINFO CONSUMERS b g")
+			_, err := fmt.Sscanf(reply, "name c pending 0 idle %d", &ms)
+			if idle := time.Duration(ms) * time.Millisecond; err != nil || idle < low || idle > high {
+				t.Errorf("XINFO at node %d returned %q, want an idle time from %v to %v", node, reply, low, high)
+			}
+		}
+		poll := func(times int) {
+			for range times {
+				worker.Want(resptest.NilArray, "XREADGROUP GROUP g c BLOCK 1000 STREAMS b >")
+			}
+		}
+		poll(100)
+		for node := range m.nodes {
+			wantIdle(node, 0, 2*time.Second)
+		}
+		time.Sleep(5 * time.Second)
+		wantIdle(survivor, 5*time.Second, 8*time.Second)
+
+		poll(1)
+		m.kill(leader)
+		time.Sleep(5 * time.Second)
+		wantIdle(survivor, 0, 7*time.Second)
+		time.Sleep(2 * time.Minute)
+		wantIdle(survivor, time.Minute, 127*time.Second)
+	})
+}
