@@ -68,9 +68,9 @@ func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
 		large := strings.Repeat("x", 300<<10) // a coordinator leaves this stream at its leader
 		for _, key := range []string{keys.Replace("@s"), keys.Replace("@t")} {
 			admin.Want("1-1", "XADD", key, "1-1", "f", large)
-			admin.Want("+OK", "XGROUP CREATE", key, "g $")
+			admin.Want("+OK", "XGROUP CREATE", key, "g", "$")
 			admin.Want(nil, "XREADGROUP GROUP g c BLOCK 1 STREAMS", key, ">")
-			admin.Want(0, "XGROUP CREATECONSUMER", key, "g c") // it exists already
+			admin.Want(0, "XGROUP CREATECONSUMER", key, "g", "c") // it exists already
 		}
 		for _, addr := range s.addrs {
 			c := dialRESP3(t, addr, "VEGA CONSISTENCY local")

@@ -212,7 +212,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 	)
 	for pop, setup := range map[string]string{
 		"BLPOP q 0":                   list,
-		"BRPOP q 0": "RPUSH q first", // the retry finds the list empty
+		"BRPOP q 0":                   "RPUSH q first", // the retry finds the list empty
 		"BLPOP q 60":                  list,
 		"BLPOP empty q 0":             list,
 		"BLMOVE q taken LEFT RIGHT 0": list,
