@@ -38,7 +38,6 @@ func onQueueServers(t *testing.T, test func(*testing.T, *queueServer)) {
 	bubble.Run(t, "cluster", func(t *testing.T) {
 		cluster := startThreeNodes(t, spreadPartitions)
 		keepLeadersSpread(t, cluster)
-		time.Sleep(time.Minute) // simulated: the leaders have moved
 		run(t, cluster.Nodes()...)
 	})
 }
@@ -56,6 +55,10 @@ func (s *queueServer) entriesOf(work func()) uint64 {
 		return n
 	}
 	before := count()
+	const quiet = 200 * time.Millisecond // simulated: earlier work has ended
+	for time.Sleep(quiet); count() != before; time.Sleep(quiet) {
+		before = count()
+	}
 	work()
 	return count() - before
 }

@@ -153,7 +153,9 @@ func observeWaits(observe func(args [][]byte)) *command.Table {
 		observed := *spec.Wait // commands may share the original
 		ready := observed.Ready
 		observed.Ready = func(c *command.Call, again bool) command.Found {
-			observe(c.Args)
+			if isAttempt := c.Limits.Reply != 0; !isAttempt { // an attempt may have more keys, like any read
+				observe(c.Args)
+			}
 			return ready(c, again)
 		}
 		spec.Wait = &observed

@@ -107,6 +107,7 @@ const (
 	sourceIdle     = iota
 	sourceWaiting  // its request is in progress
 	sourceAnswered // the waiter has not made an attempt since the answer
+	sourceExpired  // the command has timed out without a proof
 	sourceEmpty    // the command has timed out, and the leader has proven that the keys were empty
 )
 
@@ -401,9 +402,12 @@ func (s *source) Run() {
 	if hasElement {
 		w.sawElement.Store(true)
 	}
-	if err == nil && endsAtTimeout && request.IsNull(reply) {
+	switch {
+	case err == nil && endsAtTimeout && request.IsNull(reply):
 		s.state.Store(sourceEmpty)
-	} else {
+	case !hasElement && endsAtTimeout && !time.Now().Before(w.until):
+		s.state.Store(sourceExpired)
+	default:
 		s.state.Store(sourceAnswered)
 	}
 	w.wake()
