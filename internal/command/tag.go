@@ -17,7 +17,7 @@ const (
 	TagXRead
 	TagTouch
 	TagIdleTime
-	TagXInfo // the subcommands that show when consumers were last seen
+	TagXInfo // the container
 
 	// Commands about a whole database or slot
 	TagKeys
