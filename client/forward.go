@@ -80,7 +80,8 @@ func (c *Client) attemptContext(ctx context.Context, cl *call) context.Context {
 	s := &c.sweeper
 	deadline, _ := ctx.Deadline()
 	cl.mayExpire = true
-	cl.expires = s.now.Load() + uint32(max(time.Until(deadline), 0)/s.tick) + 1
+	ticks := max(time.Until(deadline), 0) / s.tick
+	cl.expires = s.now.Load() + uint32(min(ticks+1, maxTicks))
 	cl.detached.extraTicks = int(extension.Extra / s.tick)
 	return extension.Context
 }

@@ -142,7 +142,7 @@ func asScored(r *reply) []Scored {
 	return all
 }
 
-// asOneScored reads the reply of ZPOPMIN, or that of BZPOPMIN, which begins with the key.
+// asOneScored reads the reply of ZPOPMIN, or the reply of BZPOPMIN, which begins with the key.
 func asOneScored(r *reply) (one Scored) {
 	switch n, _ := r.array(); n {
 	case 0:

@@ -33,6 +33,8 @@ const (
 	ticksPerTimeout = 64
 	minTick         = time.Millisecond
 	maxTick         = 50 * time.Millisecond
+	// maxTicks limits a timeout, because tick numbers wrap around and are compared by their difference.
+	maxTicks = 1 << 30
 	// After idleTicks ticks without a call, the sweeper sleeps.
 	idleTicks = 20
 	// If replies are missing and nothing arrives for probeAfter, the client sends a PING. After the same
@@ -51,7 +53,7 @@ func (s *sweeper) init(timeout time.Duration) {
 	if timeout > 0 {
 		s.tick = min(max(timeout/ticksPerTimeout, minTick), maxTick)
 		// Add one, because the current tick has already begun.
-		s.timeoutTicks = uint32(min((timeout+s.tick-1)/s.tick+1, 1<<30))
+		s.timeoutTicks = uint32(min((timeout+s.tick-1)/s.tick+1, maxTicks))
 	}
 }
 

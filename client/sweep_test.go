@@ -1,8 +1,11 @@
 package client
 
 import (
+	"context"
 	"testing"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -24,5 +27,19 @@ func TestProbe_IsNotSentAgainWhileItsReplyIsBeingDelivered(t *testing.T) {
 	cn.sendProbe()
 	if len(claimAll()) != 1 {
 		t.Error("the probe was not sent again after its completion")
+	}
+}
+
+// A proxy gives the attempt of BRPOP q 0 such a deadline. If that attempt timed out, its element would be lost.
+func TestSweeper_DistantDeadlineDoesNotWrapAround(t *testing.T) {
+	c := new(Client)
+	c.sweeper.init(time.Minute)
+	ctx := rawclient.WithExtension(t.Context(), rawclient.Extension{Context: t.Context(), Extra: time.Second})
+	ctx, cancel := context.WithTimeout(ctx, 100*365*24*time.Hour)
+	defer cancel()
+	cl := &call{raw: true}
+	c.attemptContext(ctx, cl)
+	if left := int32(cl.expires - c.sweeper.now.Load()); left <= 0 {
+		t.Errorf("the call expires in %d ticks, want a time in the future", left)
 	}
 }

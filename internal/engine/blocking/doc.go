@@ -15,7 +15,7 @@
 // is answered as soon as the command would find an element. That request is an await (await.go).
 //
 // A command that finds nothing is not written to the log. Its attempts are executed as reads (Waiters.SeemsEmpty),
-// and its timeout usually needs no attempt at all (Emptiness in command.go). See docs/decisions/0160.
+// and its timeout usually ends without an attempt (Emptiness in command.go). See docs/decisions/0160.
 //
 // While a woken client fetches its element, the writer's next command must not remove it (handover.go).
 //

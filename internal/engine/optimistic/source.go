@@ -69,7 +69,7 @@ type writeOp struct {
 	key    []byte // the first one
 	entry  []byte // a log entry with this one op
 	spans  bool   // its keys are in several partitions
-	probes bool   // it is a blocking command across partitions that needs no log entry if it finds nothing
+	probes bool   // it is a blocking command across partitions that is not logged if it finds nothing
 	limits command.Limits
 }
 

@@ -107,7 +107,7 @@ func (g *group) mustLogPoll(name []byte, now int64) bool {
 	return x == nil || now-x.seen >= command.MaxUnloggedPolling.Milliseconds()
 }
 
-// lastSeen returns the time of the consumer's latest known attempt to read or claim. key is that of its stream.
+// lastSeen returns the time of the consumer's latest known attempt to read or claim. key names its stream.
 func (r *consumer) lastSeen(c *command.Call, key []byte) int64 {
 	if c.Polls == nil {
 		return r.seen
