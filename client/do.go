@@ -76,8 +76,10 @@ func (cl *call) setDeadline(deadline time.Time) bool {
 	if left <= 0 {
 		return false
 	}
-	cl.req.Flags |= wire.FlagDeadline
-	cl.req.DeadlineMs = uint32(min(left/time.Millisecond+1, 1<<31))
+	if cl.req.Flags&wire.FlagTimeLimit == 0 { // otherwise a proxy has chosen the time
+		cl.req.Flags |= wire.FlagDeadline
+		cl.req.DeadlineMs = uint32(min(left/time.Millisecond+1, 1<<31))
+	}
 	return true
 }
 
@@ -101,6 +103,9 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	cl.hint = nil
 	if !cn.checkLimits(cl) {
 		return false
+	}
+	if !cn.probes || (cl.try.MayHaveExecuted && cl.req.Writes()) { // only the log knows the outcome of that attempt
+		cl.req.Flags &^= wire.FlagProbe
 	}
 	if cl.req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.req)

@@ -17,6 +17,7 @@ const (
 	TagXRead
 	TagTouch
 	TagIdleTime
+	TagXInfo // the container
 
 	// Commands about a whole database or slot
 	TagKeys

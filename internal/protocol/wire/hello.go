@@ -42,9 +42,11 @@ const (
 	FeatureRequestFlags Features = 0b1111 << 2
 	// FeatureFlushSessions: FLUSH may have a session, too. Other servers ignore it, and would flush again.
 	FeatureFlushSessions Features = 1 << 6
+	// FeatureProbe: the server knows FlagProbe.
+	FeatureProbe Features = 1 << 7
 
 	// AllFeatures are the features that this build supports.
-	AllFeatures = FeatureFlushSessions<<1 - 1
+	AllFeatures = FeatureProbe<<1 - 1
 )
 
 // ClientHello is the first message of a client.
