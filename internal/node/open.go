@@ -130,7 +130,7 @@ func (n *Node) makeParts(boot uint64) {
 		Raft: o.hasPeerAddr(), Founding: o.Partitions, MaxPartitions: maxPartitions,
 		Timeline: n.timeline, Persistent: n.dir != nil, Restarted: n.dir != nil && !n.dir.Created,
 		Policy: o.Durability, MaxRecordBytes: o.MaxRecordBytes,
-		QueueBytes: o.LogQueueBytes, KeepBytes: o.keepTotal(), SharedBytes: o.sharedBytes(),
+		QueueBytes: o.LogQueueBytes, RaftLogBytes: o.raftLogBytes(), SharedBytes: o.sharedBytes(),
 		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
 		Version: n.meta.Version, Sideloads: n.sideloaded, Fatal: n.fatal,
 		// These parts are created later, because they need the partitions.
@@ -184,6 +184,7 @@ func (n *Node) makeStorageParts() {
 	rounds := snapshots.SchedulerOptions{LogBytes: o.SnapshotLogBytes, History: o.History}
 	if n.network != nil {
 		rounds.Cluster = &snapshots.ClusterParts{Loop: n.loop, Network: n.network, Lost: n.lost}
+		rounds.RetainBytes = o.Cluster.RetainBytes
 	}
 	n.snapshots = snapshots.NewScheduler(n.files, rounds)
 	var disk backups.Disk

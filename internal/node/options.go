@@ -15,7 +15,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/admin"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
@@ -113,7 +112,9 @@ type ClusterOptions struct {
 	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it
 	NewestVersion uint8
 
-	KeepBytes       int64         // log of each group in memory, for slow followers; 0: 256 KiB
+	KeepBytes       int64         // see raftgroup.Options
+	CatchUpBytes    int64         // see raftgroup.Options; the default depends on LogQueueBytes
+	RetainBytes     int64         // see snapshots.SchedulerOptions
 	GroupCommitFrom int           // see raftgroup.Options
 	LargeFrom       int           // members from which the cluster is large (peers/relay.go); 0: 13
 	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
@@ -205,9 +206,15 @@ func (o *Options) sharedBytes() int {
 	return int(min(most, cmp.Or(o.LogSegmentBytes/16, most)))
 }
 
-// keepTotal returns how much of their logs all groups together keep in memory. The largest record
-// must fit, or each one would cost a snapshot for the slowest replica.
-func (o *Options) keepTotal() int64 { return max(raftgroup.TotalKeepBytes, 2*o.MaxRecordBytes) }
+// raftLogBytes limits the entries that all groups together hold in memory, apart from the queue of proposals. The
+// largest record must fit.
+func (o *Options) raftLogBytes() int64 { return max(256<<20, 2*o.MaxRecordBytes) }
+
+// catchUpBytes returns raftgroup.Options.CatchUpBytes. The entries must fit into the queue for a peer, next to the
+// other frames.
+func (o *Options) catchUpBytes() int64 {
+	return cmp.Or(o.Cluster.CatchUpBytes, int64(o.messageBytes())/4)
+}
 
 // messageBytes limits the frames that wait for one peer, and the received frames that wait for the
 // loop. If peers send more, the node stops reading from them (backpressure). A single frame may be larger.

@@ -126,8 +126,9 @@ func (r *recovery) useSnapshot(ctx context.Context, group uint32) error {
 	}
 	loaded, err := snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), []uint32{group}, snapshot.LoadOptions{
 		Workers: r.workers(), ConcurrentSinks: true,
-		Open:    func(m snapshot.Meta) (snapshot.Sink, error) { return r.memory.open(p, m, pinned), nil },
-		Reserve: r.memory.reserveValue,
+		Open:     func(m snapshot.Meta) (snapshot.Sink, error) { return r.memory.open(p, m, pinned), nil },
+		Reserve:  r.memory.reserveValue,
+		Progress: func(_, _ int64) { r.progress.done.Add(1) }, // shows the other nodes that the startup advances
 	})
 	if want := r.loaded[group].Path; err == nil && loaded[0].Path != want {
 		return fmt.Errorf("%s could not be read a second time (%v); check the disk, and start again",

@@ -46,24 +46,23 @@ func (r *recovery) restoreGroups(ctx context.Context) error {
 	r.splitter.Resume()
 
 	g := r.groups[0]
-	hard, raft := g.Raft()
-	if !raft {
+	start := g.RaftConfig()
+	if _, raft := g.Raft(); !raft {
 		if state.Joined {
 			return nil // members.Member.Join will create the replica of the meta group
 		}
-		hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
+		start.Hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
 	}
-	return r.meta.Start(hard, g.Tail(), g.Diverged())
+	return r.meta.Start(start)
 }
 
 // setUpPartition starts the Raft replica of a recovered partition, or removes the files of one that is gone.
 func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus) error {
 	p := r.partitions[g.Group()-1]
-	hard, _ := g.Raft()
 	r.lost.SetGone(g.Group(), g.Gone())
 	switch status {
 	case statusRaft:
-		return p.StartRaft(raftgroup.RaftConfig{Hard: hard, Entries: g.Tail(), Diverged: g.Diverged()}, r.splitter.Begin)
+		return p.StartRaft(g.RaftConfig(), r.splitter.Begin)
 	case statusAbsent:
 		if p.Number >= r.dir.Partitions && g.Last() == 0 && g.Gone() == 0 {
 			return nil // the partition does not exist yet, at least on this node

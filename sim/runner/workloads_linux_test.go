@@ -18,3 +18,11 @@ func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {
 func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
 	pass(t, suite.Size(5, 20), "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
 }
+
+func TestCatchUp_EveryCaseIsReached(t *testing.T) {
+	passUntil(t, 40, "-nodes 3 -faults none -features catch-up",
+		"catch-up from disk", "catch-up after a restart of all nodes", "catch-up with a leader crash",
+		"catch-up with a follower crash", "catch-up beyond the limit", "catch-up with a truncation",
+		"catch-up with a corrupt record",
+	)
+}

@@ -36,6 +36,7 @@ var drills = []struct {
 	{featureBlackHole, drill.blackHole},
 	{featureEmptyVolumes, drill.emptyVolumes},
 	{featureLongOutage, drill.longOutage},
+	{featureCatchUp, drill.catchUp},
 	// These come last, because the leaders can take half a minute to move back.
 	{featureSearchRestart, drill.searchRestart},
 	{featureBridge, drill.bridge},

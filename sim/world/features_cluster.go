@@ -47,6 +47,8 @@ const (
 
 	featureRevocation = "revocation" // a user loses rights during such a fault: see revocation.go
 
+	featureCatchUp = "catch-up" // a follower returns after it has missed many writes: see catchup.go
+
 	featureSearchRestart = "search-restart" // searches during a rolling restart: see search_restart.go
 )
 
@@ -83,4 +85,5 @@ var clusterFeatures = []feature{
 	{featureOutgrown, 25, "single,auto-splits,long-entries"},
 	{featureFullMemory, 10, "single,auto-splits,long-entries,lasting,bridge,black-hole,revocation"},
 	{featureShortMemory, 10, "single,auto-splits,long-entries"},
+	{featureCatchUp, 8, "single,auto-splits"},
 }

@@ -13,8 +13,9 @@ import (
 // Sizes of values in bytes.
 const (
 	usualLimit  = 8 << 10
-	higherLimit = 24 << 10 // of every second node, with featureLimits
-	largeValue  = 2 << 20  // with featureLarge
+	higherLimit = 24 << 10  // of every second node, with featureLimits
+	largeValue  = 2 << 20   // with featureLarge
+	retainedLog = 512 << 10 // the log that is kept for lagging replicas
 )
 
 // config returns the settings of the node. The sizes are small, so that short runs write snapshots,
@@ -100,12 +101,15 @@ func (m *machine) adjust(o *node.Options) {
 		o.Cluster.SplitPeriod = splitPeriod
 	}
 	o.Cluster.KeepBytes = 8 << 10
+	o.Cluster.CatchUpBytes = 16 << 10
+	o.Cluster.RetainBytes = retainedLog
 	if m.w.cfg.uses(featureRelay) {
 		o.Cluster.LargeFrom = 3
 	}
 	if m.w.cfg.Scale {
 		o.MaxRecordBytes = 256 << 10
 		o.Cluster.KeepBytes = 0
+		o.Cluster.CatchUpBytes = 0
 	}
 }
 

@@ -166,6 +166,8 @@ type Admin interface {
 type Snapshots interface {
 	// Write returns when a snapshot is complete.
 	Write(ctx context.Context) error
+	// Checkpoint is Write, except that it keeps the log that absent members need, as an automatic snapshot does.
+	Checkpoint(ctx context.Context) error
 	// Start begins a snapshot. wait returns its result, or the error of ctx.
 	Start() (wait func(ctx context.Context) error, err error)
 	// Erase begins a snapshot that removes deleted values from the files. Status reports its result.

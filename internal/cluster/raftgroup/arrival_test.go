@@ -80,7 +80,7 @@ func TestSnapshot_OfAnEarlierLeaderIsRefused(t *testing.T) {
 
 func TestSnapshot_ThatASnapshotReplacesAnotherHistoryIsRecordedFirst(t *testing.T) {
 	for _, shortened := range []bool{false, true} {
-		h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1}, 0)
+		h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)
 		err := h.Add(RaftConfig{
 			Group: testGroup, Hard: HardState{Replica: 1, Term: 4, Commit: 1}, Conf: voters(3), Machine: &byHand{}, Applied: 9, AppliedTerm: 4, Diverged: true,
 		})

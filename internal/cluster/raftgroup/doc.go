@@ -59,6 +59,9 @@
 //     shows that a replica has lost data, the loop ends.
 //   - Neither a full disk nor an entry that takes long to apply stops heartbeats and reads of other groups.
 //     With wal.Always, a disk that hangs does not either, until the log's queue is full.
+//   - A follower that lags receives only the entries that it lacks, as long as the leader's disk has them:
+//     see [Host.LogNeeded]. The loop never waits for these reads, and their memory is bounded.
+//   - A replica that is loading a snapshot is not [Progress].CaughtUp, and is not offered the leadership.
 //   - With Options.RequestTimeout, no proposal or read waits forever for a disk that hangs.
 //
 // It leaves out the content and transfer of snapshots ([Snapshots]), the truncation of the log, the choice of
@@ -80,6 +83,7 @@
 //	the groups       host, replica, effects, receive, ordered, status, stats, memlog
 //	bad networks     impeded: a leader that cannot commit steps down, although its heartbeats arrive
 //	bad followers    stuck: a follower answers heartbeats, but takes no entries
+//	catching up      catchup, logread, terms, loading
 //	reads            reads, lease
 //	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message
@@ -95,7 +99,7 @@
 // place, and the old one only finishes its [Batch], the committed entries of one group. Run returns when all these
 // goroutines are done. The loop waits for nothing but the log: while its queue is full, while it prepares a
 // segment, and for the writes and fsyncs that a weak policy needs immediately. If such a wait takes seconds,
-// another goroutine borrows the Host to fail the waiting requests (deadline.go).
+// another goroutine borrows the Host to fail the waiting requests (deadline.go). Each [LogRead] also has a goroutine.
 //
 // The only lock is that of the [Inbox]. Nothing outside is called while it is held, so a caller may hold its
 // own locks, except around DoAndWait and Receive, which wait for the loop.

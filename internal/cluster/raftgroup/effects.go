@@ -22,11 +22,13 @@ type Effects struct {
 	// Snapshots are to be sent, Installs to be loaded.
 	Snapshots []SendSnapshot
 	Installs  []Install
+	// Read is to be run in the background, unless it is nil.
+	Read *LogRead
 	// Changed lists the groups whose role, leader or configuration has changed.
 	Changed []uint32
 }
 
-// SendSnapshot asks the caller to send the group's state to a replica that is too far behind the log. The
+// SendSnapshot asks the caller to send the group's state to a replica whose entries the log no longer has. The
 // caller reports the result with SnapshotSent.
 type SendSnapshot struct {
 	Group      uint32
@@ -66,6 +68,7 @@ func (fx *Effects) Reset() {
 	fx.Large = emptied(fx.Large)
 	fx.Snapshots = fx.Snapshots[:0]
 	fx.Installs = fx.Installs[:0]
+	fx.Read = nil
 	fx.Changed = fx.Changed[:0]
 }
 

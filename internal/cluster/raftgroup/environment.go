@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Environment is everything outside a Loop. The loop calls all of it on its own goroutine, so no method
-// may wait for the loop. Only Log and Transport are required.
+// Environment is everything outside a Loop. The loop calls all of it on its own goroutine, except for LogReader,
+// so no method may wait for the loop. Only Log and Transport are required.
 type Environment struct {
 	Log       Log
 	Transport Transport
@@ -31,6 +31,7 @@ type Environment struct {
 // Log is the write-ahead log that all groups of a node share. It is a *wal.Log, except in tests. Open it with
 // LogReserve as its ReserveBytes, and with Loop.Durable as its OnDurable.
 type Log interface {
+	LogReader
 	AppendReserved(recs ...*wal.Record) (pos uint64, err error)
 	AppendedPos() uint64
 	DurablePos() uint64

@@ -41,10 +41,11 @@ func (h *Host) Campaign(group uint32) error {
 	return r.rn.Campaign()
 }
 
-// Compact removes all applied entries from memory.
+// Compact removes all applied entries from memory, and from the log on disk.
 func (h *Host) Compact(group uint32) {
 	r := h.replicas[group]
 	r.log.compact(r.applied)
+	h.LogTruncated(group, r.applied)
 }
 
 // Describe returns the proposals of a replica and the progress of its followers, for the report of a failure.

@@ -5,7 +5,7 @@ import "testing"
 // A group that begins with a snapshot is in the snapshot's term, whatever its hard state says. When the log is shortened
 // before the replica's first work, the term is recorded twice, and must not go back in between.
 func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *testing.T) {
-	h := NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1}, 0)
+	h := NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)
 	const snapshotTerm = 3
 	err := h.Add(RaftConfig{
 		Group: testGroup, Hard: HardState{Replica: FirstReplica}, Conf: Alone(nodeID(1)), Machine: &byHand{},

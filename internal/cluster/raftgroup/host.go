@@ -18,7 +18,7 @@ import (
 //	h.Now(ms); h.Tick() / h.Receive(…) / h.Propose(…) / h.Read(…) / h.Persisted(…) …
 //	err := h.Work(&fx)    // after an error, stop
 //	append fx.Records to the log, in order; once durable: h.Persisted(fx.Batch)
-//	send fx.Out, by node; carry out fx.Snapshots and fx.Installs
+//	send fx.Out, by node; carry out fx.Snapshots, fx.Installs and fx.Read
 //	apply each h.NextBatch()
 //	call Work again at h.WakeAt()
 type Host struct {
@@ -34,18 +34,21 @@ type Host struct {
 	onLoss          func() // see AfterCrash
 	syncsEverything bool   // see SyncEverything
 
-	rounds        rounds
-	overKeepLimit bool // the groups' logs take more memory than TotalKeepBytes
-	impediment    impediment
-	heartbeats    heartbeatBatch
-	spare         spareAppends
-	wakeAt        int64
+	rounds       rounds
+	logsAreLarge bool // the entries that are kept in memory for followers exceed Options.CatchUpBytes
+	impediment   impediment
+	heartbeats   heartbeatBatch
+	spare        spareAppends
+	wakeAt       int64
 
 	batch    uint64 // number of the newest batch of records
 	durable  uint64 // number of the newest durable batch
 	unsynced []batchResponses
 	early    []earlyWait          // oldest first
 	batches  fifo.Queue[*replica] // groups with entries for NextBatch
+
+	catchUps []*catchUp // may include some that have ended
+	reading  bool       // a LogRead is running
 
 	counters stats.Raft
 	failed   error // error that every later Work returns
@@ -83,13 +86,6 @@ func (h *Host) leaseMs() int64 {
 	}
 	return ms
 }
-
-func (h *Host) hardKeepBytes() int64 {
-	return max(h.o.KeepBytes*2, h.o.TotalKeepBytes/int64(max(len(h.order), 1)))
-}
-
-// SetTotalKeepBytes changes Options.TotalKeepBytes.
-func (h *Host) SetTotalKeepBytes(bytes int64) { h.o.TotalKeepBytes = bytes }
 
 // Limits for the traffic of a group.
 const (
@@ -156,10 +152,12 @@ func (h *Host) Now(ms int64) { h.now = max(h.now, ms) }
 // Tick advances the time of every group by one tick. Call it at most MaxTicks times in a row.
 func (h *Host) Tick() {
 	h.heartbeats.tick(h.batchTicks())
-	h.overKeepLimit = h.LogBytes() > h.o.TotalKeepBytes
+	keptPerGroup := (h.LogBytes() - h.PendingBytes() - h.o.CatchUpBytes) / int64(max(len(h.order), 1))
+	h.logsAreLarge = keptPerGroup > h.o.KeepBytes
 	for _, r := range h.order {
 		r.tick()
 	}
+	h.pruneCatchUps()
 }
 
 // LogBytes returns the memory of all log entries, including waiting ones.

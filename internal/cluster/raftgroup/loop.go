@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"cmp"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,8 +17,8 @@ import (
 // Loop is the event loop that runs all Raft groups of a node on one goroutine (the "Ready loop" of etcd's
 // Raft). It passes events to its Host, and carries out the resulting Effects: see Loop.iterate in propose.go.
 //
-// Other goroutines use the methods of its Inbox, and NowMs, Stats and Durable. Host, Record, HasBacklog and
-// ProposeMeta are only for the loop's goroutine: see Inbox.Do.
+// Other goroutines use the methods of its Inbox, and NowMs, Stats, ReadBytes and Durable. Host, Record,
+// HasBacklog and ProposeMeta are only for the loop's goroutine: see Inbox.Do.
 type Loop struct {
 	Inbox
 	logWriter
@@ -43,6 +44,10 @@ type Loop struct {
 	hasApplied bool        // in the current iteration
 	detached   int         // batches that former goroutines of the loop still apply
 	applied    chan *Batch // receives these batches when they are done
+
+	// The state of the running LogRead: see logread.go.
+	reader    sync.WaitGroup
+	readBytes atomic.Int64
 
 	published time.Time // of stats
 	stats     atomic.Pointer[stats.Raft]
@@ -169,6 +174,7 @@ func (l *Loop) end() {
 	for ; l.detached > 0; l.detached-- {
 		<-l.applied // the batches use their machines
 	}
+	l.reader.Wait()
 	l.take(&l.taken, false)
 	failRequests(l.taken.proposals, l.taken.reads, func(uint32) error { return wal.ErrClosed })
 	for len(l.host.order) > 0 {

@@ -1,22 +1,25 @@
 package raftgroup
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
 // memLog is the part of a group's log that is kept in memory: all entries that are not applied yet, and
-// some older ones for slow followers. Raft reads only this log. The log on disk is written by the node and
-// read only at a start.
+// a few older ones. Raft reads only this log. A follower that needs more gets it from the log on disk: see
+// catchup.go.
 //
 // An entry is added when Raft requests its append to the disk. Raft reads it from here only after
 // the node has reported it as durable.
 type memLog struct {
-	hard raftpb.HardState
-	// offset and offsetTerm are the index and term of the entry before the first one that is kept.
-	offset, offsetTerm uint64
-	entries            []*raftpb.Entry
-	bytes              int64 // size of the payloads
+	hard    raftpb.HardState
+	offset  uint64 // index of the entry before the first one that is kept
+	entries []*raftpb.Entry
+	bytes   int64 // size of the payloads
+	// onDisk has the terms up to offset. The entries after its first one can be read from disk.
+	onDisk Terms
 	// newest is the term of the newest entry. newestFrom is the first index of that term. Raft asks for
 	// terms very often, mostly of the last entries; this saves a memory access to the entry.
 	newest, newestFrom uint64
@@ -55,7 +58,7 @@ func (l *memLog) Term(index uint64) (uint64, error) {
 	case index < l.offset:
 		return 0, raft.ErrCompacted
 	case index == l.offset:
-		return l.offsetTerm, nil
+		return l.onDisk.at(index), nil
 	case index > l.last():
 		return 0, raft.ErrUnavailable
 	case index >= l.newestFrom:
@@ -72,17 +75,19 @@ func (l *memLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	case hi > l.last()+1:
 		return nil, raft.ErrUnavailable
 	}
-	from := int(lo - l.offset - 1)
-	to := int(hi - l.offset - 1)
-	size := uint64(0)
-	for i := from; i < to; i++ {
-		size += uint64(entryBytes(l.entries[i]))
-		if size > maxBytes && i > from {
-			to = i
-			break
+	entries, _ := limitSize(l.entries[lo-l.offset-1:hi-l.offset-1], maxBytes)
+	return entries, nil
+}
+
+// limitSize returns as many of the first entries as fit into maxBytes, but at least one, and their size.
+func limitSize(entries []*raftpb.Entry, maxBytes uint64) (first []*raftpb.Entry, bytes int64) {
+	for i, e := range entries {
+		if i > 0 && uint64(bytes+entryBytes(e)) > maxBytes {
+			return entries[:i:i], bytes
 		}
+		bytes += entryBytes(e)
 	}
-	return l.entries[from:to:to], nil
+	return slices.Clip(entries), bytes
 }
 
 // Snapshot returns the metadata of a snapshot that the node can make now. The contents are sent separately,
@@ -144,8 +149,8 @@ func (l *memLog) compact(index uint64) {
 		return
 	}
 	n := int(index - l.offset)
-	l.offsetTerm = l.entries[n-1].GetTerm()
 	for _, e := range l.entries[:n] {
+		l.onDisk.add(e.GetIndex(), e.GetTerm())
 		l.bytes -= entryBytes(e)
 	}
 	rest := l.entries[n:]
@@ -161,7 +166,7 @@ func (l *memLog) reset(index, term uint64) {
 	l.entries = nil
 	l.bytes = 0
 	l.offset = index
-	l.offsetTerm = term
+	l.onDisk.reset(index, term)
 	l.newest = term
 	l.newestFrom = index
 }

@@ -23,7 +23,7 @@ func TestMemoryLog_IsBounded(t *testing.T) {
 		b.beat()
 		b.pass(50)
 	}
-	if most := b.h.hardKeepBytes() + 10_000; b.h.LogBytes() > most {
+	if most := b.h.o.CatchUpBytes + 10_000; b.h.LogBytes() > most {
 		t.Errorf("%d bytes are held, at most %d should be", b.h.LogBytes(), most)
 	}
 }

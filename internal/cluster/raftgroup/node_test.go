@@ -150,6 +150,12 @@ func (n *node) carryOut() {
 	for _, in := range fx.Installs {
 		n.install(in)
 	}
+	if q := fx.Read; q != nil {
+		n.w.later(n, int64(n.w.rng.IntN(3)*stepMs), func() {
+			q.Run(&n.disk)
+			n.calls = append(n.calls, func() { n.host.LogWasRead(q) })
+		})
+	}
 	for range fx.Changed {
 		s, _ := n.status()
 		n.leads = s.Leads
@@ -163,6 +169,18 @@ func (n *node) append(recs ...wal.Record) {
 		rec.Payload = slices.Clone(rec.Payload)
 		n.disk.records = append(n.disk.records, rec)
 	}
+}
+
+// Locate returns the earliest valid position, so that a read also meets the entries that were overwritten.
+func (d *disk) Locate(_ uint32, index uint64) (wal.Position, bool) {
+	at := slices.IndexFunc(d.records, func(r wal.Record) bool { return r.Index != 0 && r.Index <= index })
+	return wal.Position(at), at >= 0
+}
+
+func (d *disk) Scan(from wal.Position, visit func(wal.Position, wal.Record) bool) error {
+	for at := from; int(at) < len(d.records) && visit(at, d.records[at]); at++ {
+	}
+	return nil
 }
 
 // endSyncs tells the host what has become durable.
@@ -235,7 +253,7 @@ func (n *node) start() {
 	}
 	n.gone = r.Gone()
 	n.host = NewHost(Options{
-		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, TotalKeepBytes: 16 << 10, Classify: statemachine.Classify, Seed: w.rng.Uint64() >> 8,
+		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, CatchUpBytes: 16 << 10, Classify: statemachine.Classify, Seed: w.rng.Uint64() >> 8,
 	}, n.clock())
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()
@@ -245,17 +263,17 @@ func (n *node) start() {
 		m.reset()
 		return
 	}
-	n.add(hard, r.Tail(), r.Diverged())
+	n.add(r.RaftConfig())
 	if w.weakFsync {
 		n.host.AfterPowerCut(testGroup, hard.Term)
 	}
 }
 
-func (n *node) add(hard HardState, tail []Entry, apart bool) {
+func (n *node) add(c RaftConfig) {
 	st := n.machine.group.State()
 	err := n.host.Add(RaftConfig{
-		Group: testGroup, Hard: hard, Conf: n.machine.group.Configuration(), Machine: n.machine,
-		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Diverged: apart, Packer: n.machine.packer(),
+		Group: testGroup, Hard: c.Hard, Conf: n.machine.group.Configuration(), Machine: n.machine,
+		Applied: st.Index, AppliedTerm: st.Term, Entries: c.Entries, Diverged: c.Diverged, OnDisk: c.OnDisk, Packer: n.machine.packer(),
 	})
 	if err != nil {
 		n.w.t.Fatalf("node %d: %v", n.index, err)
@@ -403,7 +421,7 @@ func (n *node) welcome(m *Message) {
 	if n.replica() != 0 || to <= n.gone || !n.w.admin.wants(to, n.index) || asksForVote(m) {
 		return
 	}
-	n.add(HardState{Replica: to}, nil, false)
+	n.add(RaftConfig{Hard: HardState{Replica: to}})
 }
 
 // A machine is what a replica's committed entries change.

@@ -13,9 +13,12 @@ type Options struct {
 	TickMs         int64 // time between two ticks; default TickMs
 	ElectionTicks  int   // ticks without a message from the leader until an election; default ElectionTicks
 	HeartbeatTicks int   // default 2
-	// KeepBytes is how much of its log each group keeps in memory for slow followers; default 256 KiB.
-	// TotalKeepBytes is the limit for all groups together when slow followers need more; default TotalKeepBytes.
-	KeepBytes, TotalKeepBytes int64
+	// KeepBytes is how much of its applied log each group keeps in memory; default 256 KiB.
+	KeepBytes int64
+	// CatchUpBytes limits the entries that all groups together read from disk and have in flight to lagging
+	// followers. It also limits the entries that wait in memory for a follower, or for a snapshot to load.
+	// Default 16 MiB.
+	CatchUpBytes int64
 	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
 	// By default, no frame is delayed.
 	SpareDelayMs int64
@@ -50,9 +53,8 @@ type Options struct {
 
 // Defaults of Options. With them, an election begins after 600 ms to 1.2 s without a message from the leader.
 const (
-	TickMs         = 50
-	ElectionTicks  = 12
-	TotalKeepBytes = 256 << 20
+	TickMs        = 50
+	ElectionTicks = 12
 )
 
 func (o *Options) setDefaults() {
@@ -64,7 +66,7 @@ func (o *Options) setDefaults() {
 		o.RequestTimeout = max(o.RequestTimeout, time.Duration(electionMs)*time.Millisecond)
 	}
 	o.KeepBytes = cmp.Or(o.KeepBytes, 256<<10)
-	o.TotalKeepBytes = cmp.Or(o.TotalKeepBytes, TotalKeepBytes)
+	o.CatchUpBytes = cmp.Or(o.CatchUpBytes, 16<<20)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.InboxBytes = cmp.Or(o.InboxBytes, 4<<20)
 	o.GroupCommitFrom = cmp.Or(o.GroupCommitFrom, 16)

@@ -73,6 +73,8 @@ type Recovery struct {
 	lateStart error
 	// tail has the entries from returned+1 to last.
 	tail []Entry
+	// onDisk has the terms of the last consecutive entries of the log, including those that the snapshot covers.
+	onDisk Terms
 }
 
 // Entry is one entry of a group's log.
@@ -131,9 +133,14 @@ func unknown(rec *wal.Record) error {
 }
 
 func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
-	switch {
-	case rec.Index == 0:
+	if rec.Index == 0 {
 		return false, r.gapError("an entry without an index")
+	}
+	if rec.Index == r.base.Index+1 && r.base.Index > r.onDisk.last {
+		r.onDisk.reset(r.base.Index, r.base.Term)
+	}
+	r.onDisk.add(rec.Index, rec.Term)
+	switch {
 	case rec.Index <= r.base.Index && r.returned == r.base.Index:
 		// The snapshot includes the effect of this entry.
 		r.covered(rec)
@@ -264,6 +271,7 @@ func (r *Recovery) reset(rec *wal.Record) error {
 			r.source(), r.base.Index, index, advice)
 	}
 	r.dropTail()
+	r.onDisk.reset(index, rec.Term)
 	return nil
 }
 
@@ -348,6 +356,11 @@ func (r *Recovery) SetMissingFile(err error) {
 
 // Raft returns the hard state of the group's replica, and whether there is one.
 func (r *Recovery) Raft() (HardState, bool) { return r.hard, r.raft && r.hard.Replica != 0 }
+
+// RaftConfig returns the part of the replica's initial state that comes from the log.
+func (r *Recovery) RaftConfig() RaftConfig {
+	return RaftConfig{Hard: r.hard, Entries: r.tail, Diverged: r.Diverged(), OnDisk: r.onDisk}
+}
 
 // NeedsCommits reports whether the group uses Raft, so that its entries wait for a hard state that commits them.
 // Unlike the result of Raft, it is also true if the log has no hard state.

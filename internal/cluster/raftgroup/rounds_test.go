@@ -446,7 +446,7 @@ func TestReadRound_RoundThatIsDamagedIsRefused(t *testing.T) {
 func BenchmarkRound(b *testing.B) {
 	for _, groups := range []int{1, 21, 64} {
 		b.Run(fmt.Sprint(groups), func(b *testing.B) {
-			h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10}, 0)
+			h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10}, 0)
 			for g := range groups {
 				c := RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: &byHand{}, Applied: 1, AppliedTerm: 1}
 				if err := h.Add(c); err != nil {

@@ -25,16 +25,17 @@ import (
 // the node is unreachable. Raft then finds out what the follower has, and continues from there.
 //
 // The plain path is the call of AppendMessage near the end of replica.send. Two of the other branches are needed:
-// a follower that is behind the start of the log gets a snapshot (snapshots.go), and a node whose leader could not
+// a follower that is behind the log on disk gets a snapshot (catchup.go), and a node whose leader could not
 // commit stays out of elections for a while (impeded.go). The rest are optimisations: heartbeats.go, spare.go and
 // large.go. They only delay a message or drop a repeated one, as a network may do at any time, so none of them
 // matters for safety.
 
 // send encodes a message to another replica, or requests that a snapshot be sent.
 func (r *replica) send(m *raftpb.Message, fx *Effects) {
-	if r.halted || r.abstains(m) {
+	if r.halted || r.abstains(m) || r.delayAck(m) {
 		return
 	}
+	r.annotate(m)
 	if m.GetType() == raftpb.MsgApp && r.c.History != nil && r.acceptedIn[m.GetTo()] != m.GetTerm() {
 		m.Context = r.c.History.Summary() // see halt.go
 	}
@@ -49,7 +50,6 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	if m.GetType() == raftpb.MsgSnap {
-		r.pins[m.GetTo()] = r.log.offset // keep the entries that the follower needs after the snapshot
 		fx.Snapshots = append(fx.Snapshots, SendSnapshot{
 			Group: r.group,
 			To:    m.GetTo(),
@@ -213,6 +213,7 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 		r.mayEndAt = min(r.mayEndAt, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
 	}
 	r.step(m.Raft)
+	r.observe(m.Raft)
 }
 
 // SetAbstaining decides whether the replicas stay out of the pre-vote, so that they neither win an election

@@ -13,7 +13,6 @@ func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
 	if r == nil {
 		return
 	}
-	delete(r.pins, to)
 	status := raft.SnapshotFinish
 	if !ok {
 		status = raft.SnapshotFailure

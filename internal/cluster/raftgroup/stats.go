@@ -70,7 +70,7 @@ func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 			return
 		}
 		// RecentActive cannot be used: Raft clears it after each check.
-		if pr.State != tracker.StateReplicate || pr.Match+caughtUpWithin < commit {
+		if r.lags(id, &pr, commit) {
 			s.Laggards++
 		}
 		if pr.RecentActive {

@@ -45,7 +45,9 @@ type Progress struct {
 	Learner  bool
 	Snapshot bool // it needs a snapshot and waits for it
 	Probing  bool // the leader is finding out which entries it has
-	// CaughtUp is set if the replica receives entries normally and lacks only a few.
+	Loading  bool // it has received a snapshot, and cannot read or lead until that is loaded
+	// CaughtUp is set if the replica has loaded its data, receives entries normally and lacks only a few. This is the
+	// condition for a promotion, a leader transfer and a healthy cluster.
 	CaughtUp bool
 	Stuck    bool // see StuckMs
 }
@@ -110,11 +112,18 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 		active := r.active(id, &pr)
 		f(Progress{
 			ID: id, Match: pr.Match, Active: active, Learner: typ == raft.ProgressTypeLearner,
-			Snapshot: pr.State == tracker.StateSnapshot, Probing: pr.State == tracker.StateProbe,
-			CaughtUp: active && pr.State == tracker.StateReplicate && pr.Match+caughtUpWithin >= commit,
+			Snapshot: pr.State == tracker.StateSnapshot && r.catchUpOf(id) == nil,
+			Probing:  pr.State == tracker.StateProbe,
+			Loading:  r.isLoading(id),
+			CaughtUp: active && !r.lags(id, &pr, commit),
 			Stuck:    r.isStuck(id),
 		})
 	})
+}
+
+// lags reports whether a follower of this leader is not caught up, even if it is in contact.
+func (r *replica) lags(id uint64, pr *tracker.Progress, commit uint64) bool {
+	return pr.State != tracker.StateReplicate || pr.Match+caughtUpWithin < commit || r.isLoading(id)
 }
 
 // recordActive records which replicas are active. Raft clears this information once per election timeout.
@@ -134,23 +143,13 @@ func (r *replica) recordActive() {
 		}
 		r.recordPace(id, &pr)
 	})
+	r.needed = r.lowestNeeded(true)
 }
 
 // active reports whether the leader has heard from a replica within an election timeout.
 func (r *replica) active(id uint64, pr *tracker.Progress) bool {
 	_, earlier := r.lastActive[id]
 	return pr.RecentActive || earlier
-}
-
-// slowest returns the lowest index that any active replica has reached.
-func (r *replica) slowest() uint64 {
-	lowest := r.applied
-	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id != r.id && pr.Match > 0 && r.active(id, &pr) {
-			lowest = min(lowest, pr.Match)
-		}
-	})
-	return lowest
 }
 
 func (r *replica) nodeOf(id uint64) (ring.NodeID, bool) {

@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"maps"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
@@ -27,24 +28,42 @@ type pace struct {
 	syncedAt int64
 	target   uint64
 	targetAt int64
+
+	applied, snapshotIndex uint64 // as the follower has reported them: see loading.go
+
+	catchUp      *catchUp // nil unless the follower is receiving entries from the disk
+	snapshotFrom uint64   // the last snapshot for the follower has at least this index
+	explained    bool     // the reason for that snapshot has been logged
+}
+
+// paceOf returns the record of a follower, and creates it if necessary.
+func (r *replica) paceOf(id uint64) *pace {
+	p := r.paces[id]
+	if p == nil {
+		now := r.host.now
+		maps.DeleteFunc(r.paces, func(id uint64, _ *pace) bool { return !r.conf.Has(id) })
+		p = &pace{keptUpAt: now, syncedAt: now - StuckMs, target: r.commit, targetAt: now}
+		r.paces[id] = p
+	}
+	return p
 }
 
 // recordPace is called for each follower with each tick of a leader.
 func (r *replica) recordPace(id uint64, pr *tracker.Progress) {
 	now := r.host.now
-	p := r.paces[id]
-	if p == nil {
-		maps.DeleteFunc(r.paces, func(id uint64, _ *pace) bool { return !r.conf.Has(id) })
-		p = &pace{keptUpAt: now, syncedAt: now - StuckMs, target: r.commit, targetAt: now}
-		r.paces[id] = p
-	}
+	p := r.paceOf(id)
 	p.probeNext = 0
 	if pr.State == tracker.StateProbe {
 		p.probeNext = pr.Next
 	}
 	if !r.active(id, pr) {
+		if p.catchUp != nil { // Raft asks again when the follower is back
+			p.catchUp = nil
+			r.rn.ReportSnapshot(id, raft.SnapshotFailure)
+		}
 		return
 	}
+	p.explained = p.explained && pr.State != tracker.StateReplicate
 	// A new replica has no outdated data while it waits for its first snapshot.
 	isNew := pr.IsLearner && pr.Match == 0 && pr.State == tracker.StateSnapshot
 	if isNew || pr.Match != p.match || pr.Match >= r.commit {

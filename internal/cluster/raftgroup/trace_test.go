@@ -199,7 +199,7 @@ func (tr *trace) addNodes(count, learners int) {
 		n := tr.nodes[v.ID-1]
 		// It started an election timeout ago. Before that it would give no vote.
 		n.h = NewHost(Options{
-			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, TotalKeepBytes: 1 << 20,
+			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, CatchUpBytes: 1 << 20,
 			Classify: statemachine.Classify,
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)

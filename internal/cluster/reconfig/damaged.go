@@ -36,5 +36,5 @@ func (d *driver) damaged() (id uint64) {
 // That replica still votes, so all other voters must be available.
 func (d *driver) mayReplace(id uint64) bool {
 	voters := d.st.Conf.Voters
-	return slices.Contains(voters, id) && len(voters) > 1 && d.votersAreActive(id)
+	return slices.Contains(voters, id) && len(voters) > 1 && d.votersAreActive(id) && !d.voterIsLoading(id)
 }

@@ -251,7 +251,16 @@ func (d *driver) changeOfRoles() (c raftgroup.Change, ready bool) {
 			c.Demote = append(c.Demote, r.ID)
 		}
 	}
-	return c, true
+	return c, len(c.Remove)+len(c.Demote) == 0 || !d.voterIsLoading(0)
+}
+
+// voterIsLoading reports whether a voter of the target, other than except, is loading a snapshot. It cannot take the
+// place of another voter yet.
+func (d *driver) voterIsLoading(except uint64) bool {
+	return slices.ContainsFunc(d.pl.Target, func(t meta.Replica) bool {
+		p := d.progress[t.ID]
+		return t.ID != except && t.Role == meta.Voter && p.Active && p.Loading
+	})
 }
 
 // targetVoters counts the voters of the target, and the active ones among them.

@@ -39,7 +39,7 @@ func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 // newByHand makes a replica of a group that has applied one entry.
 func newByHand(t *testing.T, conf *raftgroup.Configuration, change func(*raftgroup.RaftConfig)) *byHand {
 	b := &byHand{t: t, now: 10_000}
-	b.h = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
+	b.h = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
 	c := raftgroup.RaftConfig{
 		Group: testGroup, Hard: raftgroup.HardState{Replica: 1, Term: 1, Commit: 1}, Conf: conf,
 		Applied: 1, AppliedTerm: 1,

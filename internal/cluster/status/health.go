@@ -233,6 +233,7 @@ func (h *Health) judgeNodes(v *View) {
 		case wire.NodeJoining:
 			h.note("node %s is joining", n.Name)
 		}
+		h.noteLoading(&n)
 		newest = max(newest, n.NewerProtocol)
 		if len(n.Damaged) > 0 {
 			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s",
@@ -269,6 +270,20 @@ func (h *Health) judgeNodes(v *View) {
 			h.note("nodes run different versions: %s", d.values())
 		} else {
 			h.note("nodes have different settings: %s is %s", d.Name, d.values())
+		}
+	}
+}
+
+// noteLoading adds how far a node has loaded its data.
+func (h *Health) noteLoading(n *wire.NodeStatus) {
+	for _, l := range n.Loading {
+		switch {
+		case l.Partition != wire.LoadingAtStart:
+			h.note("node %s is loading a snapshot of partition %d: %.0f %%", n.Name, l.Partition, l.Percent)
+		case l.Percent > 0:
+			h.note("node %s is starting, and has loaded %.0f %% of its snapshots", n.Name, l.Percent)
+		default:
+			h.note("node %s is starting, and is loading its data", n.Name)
 		}
 	}
 }

@@ -110,8 +110,23 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 	return c
 }
 
-// isCurrent reports whether a replica has the whole log, or receives it continuously.
+// loading returns the progress of a node that is loading a snapshot of a partition.
+func (v *View) loading(partition int, node string) (percent float64, ok bool) {
+	if n := v.nodes[node]; n != nil {
+		for _, l := range n.Loading {
+			if l.Partition == partition {
+				return l.Percent, true
+			}
+		}
+	}
+	return 0, false
+}
+
+// isCurrent reports whether a replica has loaded its data, and has the whole log or receives it continuously.
 func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
+	if _, ok := v.loading(p.Number, r.Node); ok {
+		return false // a leader of release 0.3.0 does not know that
+	}
 	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.InDoubt, p.Number) {
 		return false // its leader may still count the entries that it has lost
 	}
@@ -140,6 +155,15 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 		return "a replica has halted", Degraded
 	case len(p.Verification.Differing) > 0:
 		return "replicas differ", Degraded
+	}
+	for _, r := range p.Replicas {
+		if percent, ok := v.loading(p.Number, r.Node); ok {
+			verdict := v.copiesVerdict(c)
+			if c.current < c.live {
+				verdict = Degraded
+			}
+			return fmt.Sprintf("loading %.0f %%", percent), verdict
+		}
 	}
 	for _, m := range v.Status.Moves {
 		if m.Partition == p.Number {

@@ -68,7 +68,7 @@ func (m *Member) startMetaReplica(reply *joinReply) error {
 		if _, exists := m.Loop.Host().Has(0); exists {
 			return nil
 		}
-		return m.Meta.Start(raftgroup.HardState{Replica: reply.Replica}, nil, false)
+		return m.Meta.Start(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: reply.Replica}})
 	})
 }
 

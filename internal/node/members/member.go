@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
@@ -23,8 +24,9 @@ type Member struct {
 	Config
 	startedMs int64 // on the clock of Peers
 
-	contactAt atomic.Int64 // see LastContact; 0: no contact since the start
-	removed   atomic.Bool  // a peer has reported that this node is no longer a member
+	contactAt atomic.Int64                            // see LastContact; 0: no contact since the start
+	removed   atomic.Bool                             // a peer has reported that this node is no longer a member
+	starters  atomic.Pointer[map[ring.NodeID]Starter] // see Starters
 	refusals  refusals
 	claim     atomic.Pointer[claim]
 

@@ -242,20 +242,6 @@ func (l *Limiter) SetClaim(c *Claim, bytes int64) bool {
 	return true
 }
 
-// LogBytes returns how much of their logs all Raft groups may keep in memory for slow followers:
-// maxBytes, but no more than an eighth of the memory limit, and less if the budget needs the memory. A follower that
-// lags further gets a snapshot.
-func (l *Limiter) LogBytes(maxBytes int64) int64 {
-	const minBytes = 4 << 20
-	if budget := l.Usage.Budget(); budget.Level() >= footprint.Short {
-		maxBytes = min(maxBytes, max(budget.Headroom()/8, minBytes))
-	}
-	if limit := l.Usage.Limit(); limit > 0 {
-		return min(maxBytes, max(limit/8, minBytes))
-	}
-	return maxBytes
-}
-
 const (
 	// budgetTick is how often Maintain looks at the budget.
 	budgetTick = 100 * time.Millisecond

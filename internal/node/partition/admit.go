@@ -149,7 +149,7 @@ func (w raftWriter) queueSpaceFor(p *Partition) error {
 	case pendingBytes >= 2*w.QueueBytes:
 		return wal.BusyError("the writes that wait for a majority have filled twice log-queue-bytes; " +
 			"try again, and check the nodes' disks and network")
-	case loop.LogBytes() > w.QueueBytes+w.KeepBytes:
+	case loop.LogBytes() > w.QueueBytes+w.RaftLogBytes:
 		return wal.BusyError("the Raft logs in memory exceed their share by log-queue-bytes; " +
 			"try again, and look for a node that lags in vega-client cluster status")
 	case pendingBytes >= w.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):

@@ -10,7 +10,7 @@ import (
 )
 
 // StartRaft makes p a replica of a Raft group, with the state that it has now. Of start, it uses Hard, Entries,
-// Diverged, Parent and Campaign. onSplit is called after each entry that has split p. Call StartRaft on the
+// OnDisk, Diverged, Parent and Campaign. onSplit is called after each entry that has split p. Call StartRaft on the
 // Raft loop, or before that runs.
 func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partition, *fork.Fork)) error {
 	p.mu.Lock()

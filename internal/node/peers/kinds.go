@@ -40,6 +40,7 @@ const (
 	CallHash            = 21 // the hash of a replica at a log index
 	CallSnapshotRoom    = 26 // does the node have memory for a snapshot?
 	CallEntryMemory     = 29 // reserve memory for large entries, or release it
+	CallProgress        = 34 // how far has the node loaded its data? The only call that a starting node handles
 )
 
 // The cluster version of each kind that is newer than version 1. Read only.
@@ -50,6 +51,7 @@ var (
 	}
 	newerCalls = [256]clusterversion.Version{
 		CallHash: clusterversion.V2, CallSnapshotRoom: clusterversion.V3, CallEntryMemory: clusterversion.V3,
+		CallProgress: clusterversion.V4,
 	}
 )
 

@@ -263,18 +263,18 @@ func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error)
 // CallAll calls all other reachable members in parallel, and returns their replies. A node that fails, or does
 // not answer within 2 s, is missing. The node must have the meta state.
 func (n *Network) CallAll(ctx context.Context, kind uint8, body []byte) map[ring.NodeID][]byte {
-	return n.callEach(ctx, 2*time.Second, kind, body, func(m *meta.Member) bool { return n.states.Alive(m.ID, m.Boot) })
+	return n.CallEach(ctx, 2*time.Second, kind, body, func(m *meta.Member) bool { return n.states.Alive(m.ID, m.Boot) })
 }
 
 // AwaitPeers waits until the other nodes have applied the same commands of the meta group as this one. A
 // client can then call a new function at each of them. It gives up after
 // CatchUpTimeout: a node that does not answer cannot lead a partition for long either.
 func (n *Network) AwaitPeers(ctx context.Context) {
-	n.callEach(ctx, CatchUpTimeout, CallCatchUp, strconv.AppendUint(nil, n.meta.View().Index, 10), (*meta.Member).Up)
+	n.CallEach(ctx, CatchUpTimeout, CallCatchUp, strconv.AppendUint(nil, n.meta.View().Index, 10), (*meta.Member).Up)
 }
 
-// callEach calls the other members for which include returns true, and returns the replies that arrive in time.
-func (n *Network) callEach(
+// CallEach calls the other members for which include returns true, and returns the replies that arrive in time.
+func (n *Network) CallEach(
 	ctx context.Context, timeout time.Duration, kind uint8, body []byte, include func(*meta.Member) bool,
 ) map[ring.NodeID][]byte {
 	replies := map[ring.NodeID][]byte{}
@@ -374,7 +374,7 @@ func (d dispatcher) Snapshot(ctx context.Context, from ring.NodeID, header []byt
 }
 
 func (d dispatcher) Call(ctx context.Context, _ ring.NodeID, kind uint8, body []byte) ([]byte, error) {
-	if !d.ready() || d.meta.View() == nil {
+	if kind != CallProgress && (!d.ready() || d.meta.View() == nil) {
 		return nil, errStarting
 	}
 	if handle := d.calls[kind]; handle != nil {

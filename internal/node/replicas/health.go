@@ -11,7 +11,6 @@ import (
 // reportMemory informs the peers when the state of this node's memory has changed.
 func (s *Supervisor) reportMemory() {
 	limiter := s.Partitions.Limiter
-	s.Loop.Host().SetTotalKeepBytes(limiter.LogBytes(s.KeepBytes))
 	if s.Gossip.SetFlags(peers.MemoryFlags, limiter.Flags()) {
 		limiter.Evictor.Wake()
 	}

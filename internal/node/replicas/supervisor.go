@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -48,8 +49,6 @@ type Supervisor struct {
 	Remover *Remover
 	Splits  Splits
 
-	// KeepBytes is the most that all groups together keep of their logs in memory.
-	KeepBytes int64
 	// OfferSnapshot is called in each pass for each replica that a split has made. If the group has no leader,
 	// it sends a snapshot to the replicas that have missed the split.
 	OfferSnapshot func(st *raftgroup.Status, now time.Time)
@@ -61,9 +60,10 @@ type Supervisor struct {
 	// Fatal reports an error after which the process must end.
 	Fatal func(doing string, err error)
 
-	backlogs  map[uint32][]backlog // by group, in the order of the log
-	view      *meta.State          // at the last pass
-	splitting bool                 // view has a split that has not happened yet
+	backlogs  map[uint32][]backlog      // by group, in the order of the log
+	parents   map[uint32]parentProgress // by child: see awaitsParent
+	view      *meta.State               // at the last pass
+	splitting bool                      // view has a split that has not happened yet
 }
 
 // Wake asks for a pass over the groups soon, for example because the meta state has changed.
@@ -221,10 +221,45 @@ func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 	if pl == nil || !vacant || !reconfig.ShouldCreate(pl, s.Dir.Node, to, s.Lost.GoneUpTo(m.Group)) {
 		return
 	}
+	if pl.From != nil && s.awaitsParent(m.Group, pl.From.Partition, to) {
+		return
+	}
 	p.Open()
 	if err := p.StartRaft(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: to}}, s.Splits.Begin); err != nil {
 		s.Fatal("create a replica", err)
 	}
+}
+
+// parentProgress is the applied index of a partition, and the time at which it was first seen.
+type parentProgress struct {
+	applied uint64
+	since   int64 // ms
+}
+
+// awaitsParent reports whether this node has missed the split that created a group, and is about to reach it in the
+// parent's log. The split then creates the replica with this id, which saves a snapshot. The wait ends if the parent
+// stops advancing, because the parent may itself be waiting for a majority of the child.
+func (s *Supervisor) awaitsParent(child uint32, number int, id uint64) bool {
+	st, ok := s.Loop.Host().Status(partition.GroupID(number))
+	if !ok || st.Replica != id || st.Installing {
+		return false
+	}
+	last, known := s.parents[child]
+	if !known || last.applied != st.Applied {
+		last = parentProgress{st.Applied, s.Loop.NowMs()}
+		if s.parents == nil {
+			s.parents = map[uint32]parentProgress{}
+		}
+		s.parents[child] = last
+	}
+	parent := s.Partitions.OfGroup(st.Group)
+	isSplit := false
+	if !parent.Stalled() { // otherwise the lock would block the loop
+		parent.Locked(func(g *statemachine.Group) {
+			isSplit = slices.ContainsFunc(g.Splits(), func(at command.Split) bool { return at.Into == int(child)-1 })
+		})
+	}
+	return !isSplit && s.Loop.NowMs()-last.since < raftgroup.StuckMs
 }
 
 // ReceiveDamaged processes a frame of Remover.BroadcastDamaged.

@@ -124,7 +124,12 @@ func (m *Mover) handleTransfer(body []byte) error {
 		if !ok || !st.Leads {
 			return fmt.Errorf("this node does not lead partition %d", r.Partition)
 		}
+		loading := map[uint64]bool{}
+		m.Loop.Host().Progress(group, func(p raftgroup.Progress) { loading[p.ID] = p.Loading })
 		for _, rep := range st.Conf.Replicas() {
+			if rep.Node == r.Node && loading[rep.ID] {
+				return fmt.Errorf("node %v is still loading partition %d: see vega-client cluster status", r.Node, r.Partition)
+			}
 			if rep.Node == r.Node && rep.Role == raftgroup.Voter {
 				m.pinLeader(group)
 				m.transfer(group, rep.ID)

@@ -20,12 +20,13 @@
 //
 //  1. Write a snapshot of every group that has changed since its newest snapshot, the meta group first.
 //  2. Raise each group's low watermark to its oldest kept snapshot, and delete the segments below all of them.
+//     Segments that other replicas still need are kept, up to a limit (retain.go).
 //  3. If only idle groups need the oldest segment, append an entry without effect to each of them, and write
 //     another snapshot. Repeat this as long as it frees a segment.
 //
 // # Snapshots between nodes
 //
-// If a replica needs entries that are no longer in the leader's memory, the Sender gives it a snapshot on a
+// If a replica needs entries that are no longer in the leader's log, the Sender gives it a snapshot on a
 // separate connection: an existing file, or a temporary new one. The Receiver writes and checks the file, and puts
 // it in place unless the replica was removed or is already newer. When the Raft group has accepted the snapshot,
 // Install loads it into the table. In the meantime the partition cannot be read, and no snapshot of it can be

@@ -50,7 +50,7 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	t := s.truncator()
+	t := s.truncator(forNobody)
 	err = retryErase(ctx, "a replica is damaged or behind, and needs the old log", func() (bool, error) {
 		size, err := t.writeAll(ctx, func(float64) {})
 		bytes += size

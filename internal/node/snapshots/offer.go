@@ -96,7 +96,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 			return r.unwantedError(group, id)
 		}
 		first = info.Meta
-		return cmp.Or(r.load(info), errLoaded)
+		return cmp.Or(r.load(info, new(atomic.Int64)), errLoaded)
 	})
 	if !reserved {
 		return err

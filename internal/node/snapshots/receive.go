@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -56,7 +57,8 @@ type Receiver struct {
 	accepted map[uint32]snapshot.Info
 	// announced has the size in the last RoomRequest of each group, until its snapshot arrives.
 	announced []atomic.Int64
-	reserving longlock.Mutex // held by reserveMemory
+	loading   []atomic.Pointer[loadProgress] // by group; nil unless a snapshot is being installed
+	reserving longlock.Mutex                 // held by reserveMemory
 
 	received, failed, receivedBytes, installed atomic.Uint64
 }
@@ -66,7 +68,25 @@ func NewReceiver(files *Store, o ReceiverOptions) *Receiver {
 	return &Receiver{
 		ReceiverOptions: o, store: files, accepted: map[uint32]snapshot.Info{},
 		announced: make([]atomic.Int64, len(files.groups)),
+		loading:   make([]atomic.Pointer[loadProgress], len(files.groups)),
 	}
+}
+
+// loadProgress counts the bytes of keys and values of a snapshot that is being loaded.
+type loadProgress struct {
+	done  atomic.Int64
+	total int64
+}
+
+// Loading returns the partitions whose received snapshots are being loaded.
+func (r *Receiver) Loading() (list []wire.LoadStatus) {
+	for number := range r.loading[1:] {
+		if p := r.loading[partition.GroupID(number)].Load(); p != nil {
+			percent := stats.State{Done: p.done.Load(), Total: p.total}.Percent()
+			list = append(list, wire.LoadStatus{Partition: number, Percent: percent})
+		}
+	}
+	return list
 }
 
 // Receive is the peers.SnapshotHandler of a node. It puts the file in place only if the replica needs it. The
@@ -224,8 +244,10 @@ func (r *Receiver) Install(in raftgroup.Install) {
 	if in.Group > 0 {
 		r.store.Partitions.OfGroup(in.Group).Raft().BeginReplace()
 	}
+	progress := &loadProgress{total: info.Payload}
+	r.loading[in.Group].Store(progress)
 	r.Go(func() {
-		if err := r.load(info); err != nil {
+		if err := r.load(info, &progress.done); err != nil {
 			if r.Context.Err() == nil {
 				r.Fatal("install a snapshot", err)
 			}
@@ -234,13 +256,14 @@ func (r *Receiver) Install(in raftgroup.Install) {
 		r.installed.Add(1)
 		r.Loop.Do(func() {
 			r.Loop.Host().Installed(in.Group, in.Index, in.Term)
+			r.loading[in.Group].Store(nil)
 			r.Installed(in.Group)
 		})
 	})
 }
 
-// load replaces the state of a replica with that of a snapshot file.
-func (r *Receiver) load(info snapshot.Info) error {
+// load replaces the state of a replica with that of a snapshot file. It adds the loaded bytes to done.
+func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	s := r.store
 	m := info.Meta
 	if m.Group == 0 {
@@ -250,7 +273,7 @@ func (r *Receiver) load(info snapshot.Info) error {
 	p := s.Partitions.OfGroup(m.Group)
 	err := p.Replace(m, func() error {
 		// The load cannot be cancelled, because the table must not stay half loaded.
-		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), r.loadWithinBudget(p.Table))
+		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), r.loadWithinBudget(p.Table, done))
 		_, err := snapshot.Load(vfs.WaitingForDescriptors(r.Context, s.FS), info.Path,
 			func(snapshot.Meta) (snapshot.Sink, error) { return put, nil })
 		return err

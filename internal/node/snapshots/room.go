@@ -3,6 +3,7 @@ package snapshots
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
@@ -66,7 +67,7 @@ func (s *Sender) OfferCatchUp(st *raftgroup.Status) {
 		return
 	}
 	s.Loop.Host().Progress(st.Group, func(p raftgroup.Progress) {
-		if !p.Stuck || !p.Active || p.Snapshot {
+		if !p.Stuck || !p.Active || p.Snapshot || p.Loading {
 			return
 		}
 		node, _ := st.Conf.Node(p.ID)
@@ -170,8 +171,8 @@ func (r *Receiver) releaseMemory(group uint32, bytes int64) {
 
 // loadWithinBudget returns a sink that fills a cleared table no faster than its old content is freed. A view keeps that
 // content until it is written. The pauses are limited, because the memory may also belong to a split that waits for
-// this replica.
-func (r *Receiver) loadWithinBudget(table *store.Table) snapshot.Sink {
+// this replica. The sink adds the bytes of all keys and values to done.
+func (r *Receiver) loadWithinBudget(table *store.Table, done *atomic.Int64) snapshot.Sink {
 	usage := r.store.Memory
 	timeLeft := 30 * time.Second
 	return func(entries []store.Entry) error {
@@ -181,6 +182,11 @@ func (r *Receiver) loadWithinBudget(table *store.Table) snapshot.Sink {
 		if usage.Budget().Level() >= footprint.Low {
 			table.FreeGarbage()
 		}
+		bytes := 0
+		for i := range entries {
+			bytes += len(entries[i].Key) + len(entries[i].Value)
+		}
+		done.Add(int64(bytes))
 		return table.LoadAll(entries)
 	}
 }

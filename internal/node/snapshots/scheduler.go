@@ -19,7 +19,9 @@ var ErrCancelled = errors.New("the snapshot was cancelled")
 type SchedulerOptions struct {
 	Cluster  *ClusterParts // nil: the node cannot have peers
 	LogBytes int64         // growth of the log that starts a round; 0: growth starts none
-	History  time.Duration // how long the change log is kept
+	// RetainBytes replaces the limit of the log that is kept for other replicas, unless it is zero: see retain.go.
+	RetainBytes int64
+	History     time.Duration // how long the change log is kept
 }
 
 // Scheduler runs rounds of snapshots, each of which ends with a truncation of the log. It starts a round on
@@ -40,7 +42,7 @@ type Scheduler struct {
 	status      stats.Snapshot     // guarded by mu
 	queued      []chan error       // guarded by mu; they get the result of the next round
 	cancelRound context.CancelFunc // guarded by mu; nil between rounds
-	wantsErase  bool               // guarded by mu; the next round erases
+	next        retention          // guarded by mu; of the next round, which erases if it is forNobody
 	closed      bool               // guarded by mu
 }
 
@@ -59,28 +61,33 @@ func NewScheduler(files *Store, o SchedulerOptions) *Scheduler {
 }
 
 // truncator must be called after Store.Begin.
-func (s *Scheduler) truncator() *truncator {
-	return &truncator{groups: s.groups, files: s.store, log: s.store.log, growth: &s.store.growth, keep: s.store.Keep}
+func (s *Scheduler) truncator(mode retention) *truncator {
+	return &truncator{
+		groups: s.groups, files: s.store, log: s.store.log, growth: &s.store.growth, keep: s.store.Keep,
+		retain: func(marks map[uint32]uint64) func() { return s.retain(mode, marks) },
+	}
 }
 
 // Truncate deletes the part of the log that the existing snapshots allow. The node calls it after recovery, because
 // it may have stopped in the middle of a round.
 func (s *Scheduler) Truncate(ctx context.Context) error {
-	return s.truncator().truncate(ctx, s.store.Keep)
+	return s.truncator(forAllMembers).truncate(ctx, s.store.Keep)
 }
 
 // Start requests a snapshot of every group, and returns immediately. wait returns the result of a round that has
 // started after the call; call it at most once. The errors of Start match nodeapi.ErrNotPersistent or
-// nodeapi.ErrClosed.
-func (s *Scheduler) Start() (wait func(context.Context) error, err error) { return s.request(false) }
+// nodeapi.ErrClosed. The round does not keep the log for absent members.
+func (s *Scheduler) Start() (wait func(context.Context) error, err error) {
+	return s.request(forPresentMembers)
+}
 
 // Erase requests a round that also removes deleted values from all files: see erase.go. Status has its result.
 func (s *Scheduler) Erase() error {
-	_, err := s.request(true)
+	_, err := s.request(forNobody)
 	return err
 }
 
-func (s *Scheduler) request(erase bool) (wait func(context.Context) error, err error) {
+func (s *Scheduler) request(mode retention) (wait func(context.Context) error, err error) {
 	if s.store.Dir == nil {
 		return nil, partition.WithStatus(nodeapi.ErrNotPersistent)
 	}
@@ -91,7 +98,7 @@ func (s *Scheduler) request(erase bool) (wait func(context.Context) error, err e
 	}
 	done := make(chan error, 1)
 	s.queued = append(s.queued, done)
-	s.wantsErase = s.wantsErase || erase
+	s.next = max(s.next, mode)
 	s.store.RequestRound()
 	return func(ctx context.Context) error {
 		select {
@@ -104,8 +111,13 @@ func (s *Scheduler) request(erase bool) (wait func(context.Context) error, err e
 }
 
 // Write is Start that waits for the result.
-func (s *Scheduler) Write(ctx context.Context) error {
-	wait, err := s.Start()
+func (s *Scheduler) Write(ctx context.Context) error { return s.write(ctx, forPresentMembers) }
+
+// Checkpoint is Write, except that it keeps the log for absent members, as an automatic round does.
+func (s *Scheduler) Checkpoint(ctx context.Context) error { return s.write(ctx, forAllMembers) }
+
+func (s *Scheduler) write(ctx context.Context, mode retention) error {
+	wait, err := s.request(mode)
 	if err != nil {
 		return err
 	}
@@ -142,9 +154,9 @@ func (s *Scheduler) failQueued(err error) {
 	for _, done := range s.queued {
 		done <- err
 	}
-	s.status.EraseFailed = s.status.EraseFailed || s.wantsErase
+	s.status.EraseFailed = s.status.EraseFailed || s.next == forNobody
 	s.queued = nil
-	s.wantsErase = false
+	s.next = forAllMembers
 }
 
 // Status returns the current state and the results of the last rounds. A requested round counts as running, even if
@@ -154,7 +166,7 @@ func (s *Scheduler) Status() stats.Snapshot {
 	defer s.mu.Unlock()
 	status := s.status
 	status.Running = s.cancelRound != nil || len(s.queued) > 0
-	status.Erasing = status.Erasing || s.wantsErase
+	status.Erasing = status.Erasing || s.next == forNobody
 	return status
 }
 
@@ -198,12 +210,12 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 	began := s.store.Clock()
 	roundCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	waiters, erases := s.begin(cancel)
+	waiters, mode := s.begin(cancel)
 	var bytes int64
-	if erases {
+	if mode == forNobody {
 		bytes, err = s.erase(roundCtx)
 	} else {
-		bytes, err = s.truncator().round(roundCtx, s.setProgress)
+		bytes, err = s.truncator(mode).round(roundCtx, s.setProgress)
 	}
 	switch {
 	case err == nil:
@@ -222,16 +234,17 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 }
 
 // begin marks a round as running, and takes the queued requests.
-func (s *Scheduler) begin(cancel context.CancelFunc) (waiters []chan error, erases bool) {
+func (s *Scheduler) begin(cancel context.CancelFunc) (waiters []chan error, mode retention) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	waiters = s.queued
 	s.queued = nil
 	s.status.Progress = 0
-	s.status.Erasing = s.wantsErase
-	s.wantsErase = false
+	mode = s.next
+	s.next = forAllMembers
+	s.status.Erasing = mode == forNobody
 	s.cancelRound = cancel
-	return waiters, s.status.Erasing
+	return waiters, mode
 }
 
 func (s *Scheduler) setProgress(fraction float64) {

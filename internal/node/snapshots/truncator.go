@@ -48,6 +48,8 @@ type truncator struct {
 	log    truncatedLog
 	growth *logGrowth
 	keep   int // number of snapshots to keep of each group
+	// retain protects the log that other replicas need: see Scheduler.retain.
+	retain func(marks map[uint32]uint64) (finish func())
 }
 
 // round writes a snapshot of each group that has changed since its last one, and then truncates the log. It
@@ -93,7 +95,8 @@ func groupTitle(group uint32) string {
 	return fmt.Sprintf("partition %d", group-1)
 }
 
-// truncate deletes the log up to the oldest of the newest keep snapshots of each group.
+// truncate deletes the log up to the oldest of the newest keep snapshots of each group, except for the part that
+// other replicas need.
 func (t *truncator) truncate(ctx context.Context, keep int) error {
 	return t.files.withSnapshots(func(infos []snapshot.Info) error {
 		groups := t.groups.list()
@@ -111,6 +114,8 @@ func (t *truncator) truncate(ctx context.Context, keep int) error {
 				t.log.SetLowWatermark(group, index)
 			}
 		}
+		finish := t.retain(marks)
+		defer finish()
 		if !t.log.Truncatable() {
 			return nil
 		}

@@ -70,7 +70,8 @@ func (w *fakeNode) TruncateBefore(pos uint64) (int, error) {
 func (w *fakeNode) Stats() stats.Log { return stats.Log{RecordBytes: w.recordBytes} }
 
 func (w *fakeNode) truncator() *truncator {
-	return &truncator{groups: w, files: w, log: w, growth: new(logGrowth), keep: 2}
+	retainNothing := func(map[uint32]uint64) func() { return func() {} }
+	return &truncator{groups: w, files: w, log: w, growth: new(logGrowth), keep: 2, retain: retainNothing}
 }
 
 func noProgress(float64) {}

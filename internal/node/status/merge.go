@@ -142,6 +142,11 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 		node := r.Node
 		if !answers {
 			node.Replicas = shares.replicas[m.ID]
+			for _, other := range all {
+				if percent, ok := other.Starters[m.ID.String()]; ok {
+					node.Loading = []wire.LoadStatus{{Partition: wire.LoadingAtStart, Percent: percent}}
+				}
+			}
 		}
 		node.Name = o.view.NameOf(&m)
 		o.describeMember(&node, &m, answers)

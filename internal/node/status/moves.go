@@ -27,7 +27,9 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.Move
 			}
 		}
 		for _, r := range part.Replicas {
-			if r.Node == s.To && part.Commit > 0 && r.Match > 0 {
+			if r.Node == s.To && r.State == "loading" {
+				s.BytesDone = part.Bytes // the copy is complete, and NodeStatus.Loading has the rest
+			} else if r.Node == s.To && part.Commit > 0 && r.Match > 0 {
 				s.BytesDone = scale(part.Bytes, int64(min(r.Match, part.Commit)), int64(part.Commit))
 			}
 		}

@@ -3,10 +3,12 @@ package status
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -96,6 +98,14 @@ func (c *Collector) WhyNotReady() string {
 	k := c.Cluster
 	if why := c.WhyNotServing(); why != "" || k == nil || !c.Partitions.Clustered() {
 		return why
+	}
+	for _, l := range k.Receiver.Loading() {
+		// This also applies after the first check, because the node cannot stand in for another voter now.
+		if slices.ContainsFunc(c.Partitions.Partitions()[l.Partition].Replicas(), func(r raftgroup.Replica) bool {
+			return r.Node == k.Network.Self() && r.Role == raftgroup.Voter
+		}) {
+			return fmt.Sprintf("this node is loading a snapshot of partition %d: %.0f %%", l.Partition, l.Percent)
+		}
 	}
 	if why := k.lacks.Load(); why != nil {
 		return *why

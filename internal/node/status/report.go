@@ -18,6 +18,8 @@ type Report struct {
 	Node       wire.NodeStatus        `json:"node"`
 	Partitions []wire.PartitionStatus `json:"partitions"` // partitions that the node leads
 	Sends      []snapshots.SendReport `json:"sends,omitempty"`
+	// Starters has the percentage that each starting node has loaded. Only the leader of the meta group reports it.
+	Starters map[string]float64 `json:"starters,omitempty"`
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
 	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
@@ -60,6 +62,13 @@ func (c *Collector) Report() Report {
 		node.UsersProblem = k.UsersProblem()
 	}
 	node.Starting = c.Starting()
+	node.Loading = k.Receiver.Loading()
+	r.Starters = map[string]float64{}
+	for id, s := range k.Starters() {
+		if s.What != "" {
+			r.Starters[id.String()] = s.Percent()
+		}
+	}
 	if indexes := c.Indexes.Load(); indexes != nil {
 		node.Indexes = (*indexes)()
 	}
@@ -154,6 +163,9 @@ func describeGroup(s *wire.PartitionStatus, st *raftgroup.Status, progress map[u
 		switch {
 		case r.ID == st.Replica:
 			replica.Match = st.Last
+		case p.Loading:
+			replica.State = "loading"
+			replica.Match = 0 // release 0.3.0 counts any replica as current that has all entries
 		case p.Snapshot:
 			replica.State = "snapshot"
 		case p.CaughtUp:

@@ -138,6 +138,7 @@ type Raft struct {
 	ApplyLag       uint64 `json:"apply_lag_entries" metric:"raft_apply_lag_entries" help:"Committed entries that this node has not applied yet."`
 	Laggards       int    `json:"laggards" metric:"raft_laggards" help:"Replicas on other nodes, of groups led here, that have not caught up."`
 	MostLag        uint64 `json:"most_lag_entries" metric:"raft_most_lag_entries" help:"Most entries that an active replica of a group led here lacks."`
+	CatchUpBytes   uint64 `json:"catch_up_bytes_total" metric:"raft_catch_up_sent_bytes_total" help:"Bytes of log entries that were read from disk and sent to lagging replicas."`
 
 	WorkerTurns        uint64  `json:"worker_turns_total" metric:"raft_worker_turns_total" help:"Iterations of the worker that drives all groups."`
 	WorkerBusySeconds  float64 `json:"worker_busy_seconds_total" metric:"raft_worker_busy_seconds_total" help:"Working time of the worker; its maximum is 1 per second."`

@@ -291,6 +291,9 @@ type NodeStatus struct {
 	// caught up yet. WaitsFor lists those without a leader, under each node whose log they must see first.
 	InDoubt  []int            `json:"in_doubt,omitempty"`
 	WaitsFor map[string][]int `json:"waits_for,omitempty"`
+	// Loading lists the received snapshots that the node is loading. For a node that is starting, it has a single
+	// element with the partition LoadingAtStart.
+	Loading []LoadStatus `json:"loading,omitempty"`
 	// SetBack are the nodes that this one knows to run on an old copy of their data directory. It may be one of them.
 	SetBack []string `json:"set_back,omitempty"`
 	// NewerProtocol is the newest version of the peer protocol that the node knows, if the cluster still uses
@@ -303,6 +306,15 @@ type NodeStatus struct {
 	// Indexes has the state of each search index, such as IndexComplete, under "database/name".
 	Indexes map[string]string `json:"indexes,omitempty"`
 }
+
+// LoadStatus is the progress of a node that loads data from its disk.
+type LoadStatus struct {
+	Partition int     `json:"partition"`
+	Percent   float64 `json:"percent"` // zero if it is unknown
+}
+
+// LoadingAtStart is the LoadStatus.Partition of a node that is starting, and so loads all its replicas.
+const LoadingAtStart = -1
 
 // The keys of NodeStatus.RefusesWrites.
 const (
@@ -339,7 +351,7 @@ type ReplicaStatus struct {
 	Role  string `json:"role"`  // ReplicaVoter …
 	Match uint64 `json:"match"` // highest log index known to be in its log; 0: unknown
 
-	// How the leader replicates to it: replicate, probe, snapshot; "" for the leader, or if unknown.
+	// How the leader replicates to it: replicate, probe, snapshot, loading; "" for the leader, or if unknown.
 	State string `json:"state"`
 }
 

@@ -31,7 +31,7 @@ func handleShutdown(s *frontEnd, cmd call) {
 	}
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		if options["save"] {
-			if err := s.shared.Local.Snapshots.Write(ctx); err != nil && !options["force"] {
+			if err := s.shared.Local.Snapshots.Checkpoint(ctx); err != nil && !options["force"] {
 				return err
 			}
 		}

@@ -11,6 +11,8 @@
 //	l.SyncHere()                                                    // instead of Kick: sync in this goroutine
 //	l.SetLowWatermark(group, index); l.Truncate()                          // after a snapshot has been published
 //	l.TruncateBefore(pos)                                           // the same, keeping what was appended after pos
+//	at, ok := l.Locate(group, index); l.Scan(at, visit)             // read records back, for a replica that lags
+//	l.Retain(at, maxBytes)                                          // keep them although snapshots cover them
 //	l.Close()                                                       // everything appended is durable
 //
 // # Invariants
@@ -116,7 +118,7 @@
 //
 // # Left out
 //
-// No compression (the payloads are small, and the snapshots compress), no reading back of single records
-// (replicas keep what they need in memory), no archive of removed segments, no lock on the directory (the
-// node locks its data directory as a whole).
+// No compression (the payloads are small, and the snapshots compress), no index on disk (Open builds a sparse
+// index in memory), no archive of removed segments, no lock on the directory (the node locks its data
+// directory as a whole).
 package wal

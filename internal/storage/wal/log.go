@@ -36,8 +36,9 @@ type Log struct {
 
 	// The segments, oldest first: full ones, the tail, prepared ones. Guarded by mu.
 	segments []*segment
-	tailAt   int   // index of the segment that the next record goes to, if it fits
-	tailEnd  int64 // offset of that record: everything before it is appended, with space for the commit record
+	tailAt   int    // index of the segment that the next record goes to, if it fits
+	tailEnd  int64  // offset of that record: everything before it is appended, with space for the commit record
+	retained uint64 // number of the oldest segment that Retain protects; zero means none
 
 	// What is known to be on disk. Guarded by mu.
 	writtenSeq uint64     // newest batch passed to the operating system

@@ -120,18 +120,43 @@ type indexRanges struct {
 	last      groupIndexes // index of the group's last record
 	lowest    groupIndexes // lowest index of the group's records
 	lowestSeq uint64       // number of the last batch that has changed lowest
+	end       int64        // offset after the last batch
+
+	// seekPoints is a sparse index of the records, in log order. lastPoint has the offset of each group's last one.
+	seekPoints []seekPoint
+	lastPoint  groupIndexes
+	groups     int // number of groups with records
 }
 
-// add notes a record of the batch with the number seq.
+// seekPoint says that the batch at an offset contains a record of a group with this index.
+type seekPoint struct {
+	group  uint32
+	index  uint64
+	offset int64
+}
+
+// seekBytesPerGroup, times the number of groups, is the distance between two seek points of a group. So the seek points
+// take less than a thousandth of the log's size in memory, however many groups share it.
+const seekBytesPerGroup = 32 << 10
+
+// add notes a record of the batch that has the number seq and begins at r.end.
 func (r *indexRanges) add(group uint32, index, seq uint64) {
 	if index == 0 {
 		return
 	}
 	r.last.set(group, index)
-	if lowest := r.lowest.get(group); lowest == 0 || index < lowest {
+	lowest := r.lowest.get(group)
+	if lowest == 0 {
+		r.groups++
+	}
+	if lowest == 0 || index < lowest {
 		r.lowest.set(group, index)
 		r.lowestSeq = seq
+	} else if r.end-int64(r.lastPoint.get(group)) < int64(r.groups)*seekBytesPerGroup {
+		return
 	}
+	r.seekPoints = append(r.seekPoints, seekPoint{group, index, r.end})
+	r.lastPoint.set(group, uint64(r.end))
 }
 
 // groupIndexes holds an index for each group; 0 means none. Group numbers are usually small and dense, so they

@@ -17,12 +17,28 @@ func (l *Log) SetLowWatermark(group uint32, index uint64) {
 	l.lowWatermarks.set(group, max(l.lowWatermarks.get(group), index))
 }
 
+// Retain protects the log from a position on against truncation, whatever the low watermarks are. It protects only the
+// last maxBytes of the log, rounded up to whole segments. Each call replaces the previous one, so a call with zero
+// maxBytes ends the protection.
+func (l *Log) Retain(from Position, maxBytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.retained = 0
+	for _, s := range slices.Backward(l.segments[:l.tailAt+1]) {
+		if maxBytes <= 0 || s.number < from.segment() {
+			return
+		}
+		if s != l.tail() {
+			maxBytes -= s.capacity
+		}
+		l.retained = s.number
+	}
+}
+
 // Forget removes the indexes and the low watermark of a group whose replica has been removed from this node, so
 // that its records no longer prevent truncation. Everything appended for the group must be durable.
 func (l *Log) Forget(group uint32) {
-	l.mu.Lock()
-	segments := slices.Clone(l.segments)
-	l.mu.Unlock()
+	segments := l.allSegments()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
 	for _, s := range segments {
@@ -64,7 +80,7 @@ func (l *Log) GroupsBlockingTruncation() []uint32 {
 func (l *Log) oldest() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tailAt == 0 {
+	if l.tailAt == 0 || l.segments[0].number == l.retained {
 		return nil
 	}
 	next := l.segments[1]

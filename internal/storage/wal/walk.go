@@ -174,6 +174,7 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 		s.batches++
 		s.lastSeq = c.seq
 		s.end += int64(len(b))
+		s.indexes.end = s.end
 		w.next = c.seq + 1
 		w.synced = c.synced
 		w.marked = c.bytes == 0
@@ -182,6 +183,7 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 
 // add calls visit with the records of a verified batch.
 func (s *found) add(records []byte, seq uint64, visit func(Record) error) error {
+	s.indexes.end = s.end
 	for len(records) > 0 {
 		r, size := decodeRecord(records)
 		if err := visit(r); err != nil {

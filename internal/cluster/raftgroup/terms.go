@@ -1,0 +1,87 @@
+package raftgroup
+
+import (
+	"slices"
+	"sort"
+)
+
+// Terms stores the terms of a range of consecutive log entries. A term changes only with an election, so a few runs
+// describe gigabytes of log. The zero value is an empty range.
+type Terms struct {
+	runs []termRun // ascending
+	last uint64    // index of the last entry
+	// open is set if the range begins where a truncated log begins. The entry before it is gone, and so is its term.
+	open bool
+}
+
+// termRun is a sequence of entries with the same term. It ends where the next run begins.
+type termRun struct{ index, term uint64 }
+
+// maxTermRuns bounds the memory of Terms. A follower that has missed more leaders than this needs a snapshot.
+const maxTermRuns = 1024
+
+// first returns the index of the first entry. The range must not be empty.
+func (t *Terms) first() uint64 { return t.runs[0].index }
+
+// runsUpTo returns the number of runs that begin at or before index.
+func (t *Terms) runsUpTo(index uint64) int {
+	return sort.Search(len(t.runs), func(i int) bool { return t.runs[i].index > index })
+}
+
+// at returns the term of an entry, or zero if it is outside the range.
+func (t *Terms) at(index uint64) uint64 {
+	if n := t.runsUpTo(index); n > 0 && index <= t.last {
+		return t.runs[n-1].term
+	}
+	return 0
+}
+
+// add makes an entry the last one. As in a log, it replaces the entries with the same or a higher index. If it would
+// leave a gap, it replaces all entries.
+func (t *Terms) add(index, term uint64) {
+	if index > t.last+1 {
+		t.runs = nil
+	} else if index <= t.last {
+		t.runs = t.runs[:t.runsUpTo(index-1)]
+	}
+	t.open = t.open || len(t.runs) == 0
+	if n := len(t.runs); n == 0 || t.runs[n-1].term != term {
+		t.runs = append(t.runs, termRun{index, term})
+	}
+	t.last = index
+	if len(t.runs) > maxTermRuns {
+		t.dropBefore(t.runs[1].index)
+	}
+}
+
+// reset leaves a single entry.
+func (t *Terms) reset(index, term uint64) { *t = Terms{runs: []termRun{{index, term}}, last: index} }
+
+// dropBefore removes the entries before index, but never the last entry.
+func (t *Terms) dropBefore(index uint64) {
+	index = min(index, t.last)
+	if n := t.runsUpTo(index); n > 0 {
+		t.runs = slices.Clone(t.runs[n-1:])
+		t.runs[0].index = index
+		t.open = false
+	}
+}
+
+// extend adds the entry just before an open range. It ignores any other entry.
+func (t *Terms) extend(index, term uint64) {
+	if t.open && index > 0 && index+1 == t.first() && term <= t.runs[0].term {
+		t.runs = slices.Insert(t.runs, 0, termRun{index, term})
+		t.open = false
+	}
+}
+
+// lastMatch returns the highest index at which this log can match another log whose entry at index has the given
+// term. Terms never decrease along a log, so all entries of a later term differ. The result may precede the range.
+func (t *Terms) lastMatch(index, term uint64) uint64 {
+	for _, run := range t.runs {
+		if run.term > term {
+			return min(index, run.index-1)
+		}
+	}
+	return index
+}
