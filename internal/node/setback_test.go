@@ -211,10 +211,14 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				for range 10 {
 					c.put(key, "new")
 				}
-				if catchUp == "snapshot" { // after a restart, a leader has no applied entries in memory
+				if catchUp == "snapshot" { // a restart drops the entries in memory, and SAVE those on disk
 					for _, i := range []int{1, 2} {
 						c.stop(i)
 						c.start(i)
+						for range 2 {
+							c.put(key, "new")
+							snapshotNow(t, c.nodes[i])
+						}
 					}
 					c.put(key, "new")
 				}

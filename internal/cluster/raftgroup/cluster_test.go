@@ -67,19 +67,35 @@ func TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	}
 }
 
-// A replica that lacks more than the others keep gets a snapshot.
-func TestGroup_LaggardBehindTheKeptLogIsCaughtUpByASnapshot(t *testing.T) {
-	w := newWorld(t, 3, 0, 4)
-	lag := w.follower()
-	w.isolate(lag, true)
-	w.run(1500)
-	for range 300 {
-		w.witness.put(w.mustLead(), "key", 500)
-		w.run(20)
-	}
-	w.quiesce()
-	if last := len(lag.disk.files) - 1; lag.disk.files[last].state.Index == 1 {
-		t.Error("no snapshot was sent")
+func TestGroup_LaggardGetsOnlyWhatItMissedWhileTheDiskHasIt(t *testing.T) {
+	const missed = 300 * 500
+	for _, event := range []string{"nothing", "restart", "truncation"} {
+		w := newWorld(t, 3, 0, 4)
+		lag := w.follower()
+		w.isolate(lag, true)
+		w.run(1500)
+		for range 300 {
+			w.witness.put(w.mustLead(), "key", 500)
+			w.run(20)
+		}
+		for _, n := range w.nodes {
+			switch {
+			case n == lag:
+			case event == "restart":
+				n.disk.publish(n.machine.image())
+				n.sync()
+				n.crash()
+				n.start()
+			case event == "truncation":
+				n.host.LogTruncated(testGroup, 200)
+			}
+		}
+		w.quiesce()
+		gotSnapshot := lag.disk.files[len(lag.disk.files)-1].state.Index > 1
+		sent := w.leader().host.Stats().CatchUpBytes
+		if gotSnapshot != (event == "truncation") || (!gotSnapshot && (sent < missed/2 || sent > 2*missed)) {
+			t.Errorf("after %s: snapshot %t, and %d bytes from disk for %d missed", event, gotSnapshot, sent, missed)
+		}
 	}
 }
 

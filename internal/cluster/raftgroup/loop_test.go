@@ -18,6 +18,8 @@ import (
 
 // surroundings is the Environment of a loop. It writes down what happens to it.
 type surroundings struct {
+	LogReader // never called
+
 	now     int64
 	in      *requests
 	events  []string

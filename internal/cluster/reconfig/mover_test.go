@@ -130,6 +130,9 @@ func TestMover_MoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
 	s.progress(4).CaughtUp = false
 	s.wants(t, "it has not caught up", Action{})
 	s.progress(4).CaughtUp = true
+	s.progress(2).Loading = true
+	s.wants(t, "a voter that stays is loading", Action{})
+	s.progress(2).Loading = false
 	s.wants(t, "then one change", change(raftgroup.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
 }
 

@@ -87,6 +87,8 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 		{"the cluster is forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "takes no writes"},
 		{"it needs a snapshot", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas[2].State = "snapshot" },
 			"catching up with partition 1"},
+		{"it is loading a snapshot", func(st *wire.ClusterStatus) { st.Nodes[2].Loading = []wire.LoadStatus{{Partition: 1}} },
+			"catching up with partition 1"},
 		{"its replica is damaged", func(st *wire.ClusterStatus) { st.Nodes[2].Damaged = []int{0} },
 			"catching up with partition 0"},
 		{"its damaged replica is being copied again", func(st *wire.ClusterStatus) {

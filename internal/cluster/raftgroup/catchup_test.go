@@ -1,0 +1,126 @@
+package raftgroup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// countingLog is a LogReader that counts the records that it visits.
+type countingLog struct {
+	records []wal.Record
+	visited int
+}
+
+func (*countingLog) Locate(uint32, uint64) (wal.Position, bool) { return 0, true }
+
+func (l *countingLog) Scan(_ wal.Position, visit func(wal.Position, wal.Record) bool) error {
+	for i := 0; i < len(l.records) && visit(wal.Position(i), l.records[i]); i++ {
+		l.visited++
+	}
+	return nil
+}
+
+func TestLogRead_ServesAllGroupsInOnePassAndSkipsOverwrittenEntries(t *testing.T) {
+	var log countingLog
+	q := &LogRead{maxBytes: 1 << 20}
+	for group := range uint32(8) {
+		q.ranges = append(q.ranges, &entryRange{
+			group: group, next: 2, bytesLeft: 1 << 20, terms: Terms{runs: []termRun{{1, 1}, {3, 2}}, last: 4},
+		})
+	}
+	for _, e := range []termRun{{2, 1}, {3, 1}, {4, 1}, {3, 2}, {4, 2}, {5, 2}} {
+		for group := range uint32(8) {
+			log.records = append(log.records, wal.Record{Group: group, Type: RecordEmpty, Index: e.index, Term: e.term})
+		}
+	}
+	q.Run(&log)
+	for _, e := range q.ranges {
+		var got []termRun
+		for _, entry := range e.entries {
+			got = append(got, termRun{entry.GetIndex(), entry.GetTerm()})
+		}
+		if want := []termRun{{2, 1}, {3, 2}, {4, 2}}; !slices.Equal(got, want) || log.visited > len(log.records) {
+			t.Errorf("group %d got %v after %d records, want %v in one pass", e.group, got, log.visited, want)
+		}
+	}
+}
+
+func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
+	for applied, wantsProbe := range map[uint64]bool{9: true, 8: false} {
+		b := newByHand(t, voters(3), func(c *RaftConfig) {
+			c.Applied = 20
+			for index := uint64(10); index <= 20; index++ {
+				c.OnDisk.add(index, 1)
+			}
+		})
+		term := b.lead()
+		for range 2 { // Raft's own probe, and that of the catch-up
+			b.out = nil
+			m := newMessage(raftpb.MsgAppResp, 3, term)
+			m.Reject = new(true)
+			m.Index = new(uint64(20))
+			m.RejectHint = new(uint64(9))
+			m.LogTerm = new(uint64(1))
+			m.Commit = &applied
+			b.hear(m)
+			b.work()
+		}
+		if probes := b.sent(raftpb.MsgApp); (len(probes) == 1 && probes[0].GetIndex() == 9) != wantsProbe {
+			t.Errorf("a follower that has applied %d of its 9 entries got %v", applied, probes)
+		}
+	}
+}
+
+func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
+	b.work()
+	lastAck := func() *raftpb.Message {
+		acks := b.sent(raftpb.MsgAppResp)
+		return acks[len(acks)-1]
+	}
+	for index := uint64(50); index < 150; index++ {
+		m := newMessage(raftpb.MsgApp, 2, 2)
+		m.Index = &index
+		m.LogTerm = m.Term
+		m.Commit = new(index + 1)
+		m.Entries = []*raftpb.Entry{(&Entry{RecordEntry, 2, index + 1, putEntry("k", strings.Repeat("x", 1000))}).pb()}
+		b.hear(m)
+		b.work()
+	}
+	if ack := lastAck(); ack.GetIndex() <= 50 || ack.GetIndex() > 115 || ack.GetCommit() >= ack.GetRejectHint() {
+		t.Errorf("the last acknowledgement during the load is %v, want a loading replica with 64 KiB of entries", ack)
+	}
+	b.h.Installed(testGroup, 50, 2)
+	b.work()
+	if ack := lastAck(); ack.GetIndex() != 150 || ack.GetCommit() < ack.GetRejectHint() {
+		t.Errorf("the acknowledgement after the load is %v, want a loaded replica with all entries", ack)
+	}
+}
+
+func TestLoading_FollowerIsNotCaughtUpAndDoesNotLead(t *testing.T) {
+	b := newByHand(t, voters(2), nil)
+	term := b.lead()
+	for _, step := range []struct {
+		applied, snapshot uint64
+		loading           bool
+	}{{1, 2, true}, {1, 0, true}, {2, 2, false}} { // the second reply is an older one that was overtaken
+		m := newMessage(raftpb.MsgAppResp, 2, term)
+		m.Index = new(b.status().Last)
+		m.Commit = &step.applied
+		m.RejectHint = &step.snapshot
+		b.hear(m)
+		b.h.Transfer(testGroup, 2)
+		b.work()
+		b.h.Progress(testGroup, func(p Progress) {
+			if transfers := b.status().Transferring; p.CaughtUp == step.loading || transfers == step.loading {
+				t.Errorf("after %+v: progress %+v, transferring %t", step, p, transfers)
+			}
+		})
+	}
+}

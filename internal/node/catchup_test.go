@@ -1,0 +1,126 @@
+//go:build integration || long
+
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// missWrites starts a cluster with one partition, and stops node 2. The other nodes then take more writes than they
+// keep in memory, and write snapshots in between. It returns the data.
+func missWrites(t *testing.T, save func(*snapshots.Scheduler, context.Context) error) (*testCluster, map[string]string) {
+	c := &testCluster{t: t, partitions: 1}
+	for range 3 {
+		c.add(wal.Always)
+	}
+	c.settled(3)
+	c.stop(2)
+	want := map[string]string{}
+	for _, prefix := range []string{"a", "b", "c", "d"} {
+		c.putMany(want, prefix, 100, strings.Repeat(prefix, 7000))
+		time.Sleep(time.Second) // the leader notices that the node is absent
+		for _, n := range c.nodes[:2] {
+			if err := save(n.snapshots, t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return c, want
+}
+
+// onRead returns a hook that calls f before each read of a file whose name has this ending.
+func onRead(ending string, f func()) func(vfs.Op) error {
+	return func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ending) {
+			f()
+		}
+		return nil
+	}
+}
+
+func TestCatchUp_NeedsNoSnapshotAfterRestartsASplitAndAHungRead(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, want := missWrites(t, (*snapshots.Scheduler).Checkpoint)
+		c.split(0, 1)
+		hung := make(chan struct{})
+		for i := range 2 {
+			c.stop(i)
+			c.start(i)
+			c.hooks[i].set(onRead(".wal", func() { <-hung }))
+		}
+		c.start(2)
+		suite.Eventually(t, "a read of the log hangs", func() bool {
+			return c.nodes[0].loop.ReadBytes()+c.nodes[1].loop.ReadBytes() > 0
+		})
+		c.putMany(want, "during", 10, "the hung read")
+		close(hung)
+		c.holdEverywhere(want)
+		if got := c.nodes[2].status.Stats().Cluster.Snapshots.Received; got != 0 {
+			t.Errorf("the node has received %d snapshots, want none", got)
+		}
+	})
+}
+
+func TestCatchUp_NodeIsNotReadyWhileItLoadsASnapshot(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, want := missWrites(t, (*snapshots.Scheduler).Write)
+		c.start(2)
+		loaded := make(chan struct{})
+		c.hooks[2].set(onRead(".snap", func() {
+			if len(c.nodes[2].receiver.Loading()) > 0 {
+				<-loaded
+			}
+		}))
+		c.awaitReason(0, "is loading a snapshot of partition 0")
+		if why := c.nodes[2].status.WhyNotReady(); why == "" {
+			t.Error("the node is ready")
+		}
+		close(loaded)
+		c.holdEverywhere(want)
+		suite.Eventually(t, "the node is ready", func() bool { return c.nodes[2].status.WhyNotReady() == "" })
+	})
+}
+
+func TestReplaceAfter_SparesANodeThatIsLoadingAtStartup(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 4, wal.Always)
+		c.settled(3)
+		c.putMany(map[string]string{}, "k", 1000, strings.Repeat("x", 7000))
+		replicas := func() []string {
+			var all []string
+			for _, p := range c.nodes[0].status.ClusterStatus(t.Context()).Partitions {
+				all = append(all, p.Target...)
+			}
+			slices.Sort(all)
+			return all
+		}
+		before := replicas()
+		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "replace-after", Value: "4s"})
+		c.stop(3)
+		c.hooks[3].set(onRead(".wal", func() { time.Sleep(300 * time.Millisecond) }))
+		started := make(chan struct{})
+		go func() {
+			defer close(started)
+			c.start(3)
+		}()
+		c.awaitReason(0, "is starting")
+		<-started
+		if after := replicas(); !slices.Equal(before, after) {
+			t.Errorf("the replicas have moved from %v to %v", before, after)
+		}
+	})
+}

@@ -1,0 +1,67 @@
+package wal
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
+
+// find returns the record of group 1 with an index, and how many records the scan has passed before it.
+func find(l *Log, index uint64) (found Record, passed int, err error) {
+	at, ok := l.Locate(1, index)
+	if !ok {
+		return found, 0, errors.New("truncated")
+	}
+	err = l.Scan(at, func(_ Position, r Record) bool {
+		if r.Group == 1 && r.Index == index {
+			found = copyOf(r)
+			return false
+		}
+		passed++
+		return true
+	})
+	return found, passed, err
+}
+
+func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
+	const count = 1000
+	m := vfs.NewMem()
+	o := small(m, Always)
+	o.SegmentBytes = 256 << 10
+	l, _ := mustOpen(t, o)
+	for i := range uint64(count) {
+		mustAppend(t, l, rec(1, i+1, 1000), rec(2, i+1, 1000))
+		mustSync(t, l)
+	}
+	l.SetLowWatermark(1, count)
+	l.SetLowWatermark(2, count)
+	check := func(when string, first, gone uint64) {
+		t.Helper()
+		if _, err := l.Truncate(); err != nil {
+			t.Fatal(err)
+		}
+		for i := first; i <= count; i++ {
+			if got, passed, err := find(l, i); err != nil || passed > 70 || !sameRecord(got, *rec(1, i, 1000)) {
+				t.Fatalf("%s: the search for index %d found %d after %d records: %v", when, i, got.Index, passed, err)
+			}
+		}
+		if _, ok := l.Locate(1, gone); ok {
+			t.Errorf("%s: index %d is still there", when, gone)
+		}
+	}
+	at, _ := l.Locate(1, 300)
+	l.Retain(at, 1<<30)
+	check("below the limit", 300, 150)
+	l.Retain(at, 2*o.SegmentBytes)
+	check("at the limit", 750, 500)
+	mustClose(t, l)
+	l, _ = mustOpen(t, o)
+	defer mustClose(t, l)
+	check("after a restart", 750, 500)
+
+	patch(t, m, segmentName(testDir, l.FirstSegment()), o.SegmentBytes/2, []byte("corrupt"))
+	if err := l.Scan(positionOf(l.FirstSegment(), headerBytes), func(Position, Record) bool { return true }); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("Scan() = %v, want ErrCorrupt", err)
+	}
+}
