@@ -74,10 +74,12 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 			c.stop(node)
 			pushSecond()
 			for i, n := range c.nodes {
-				if n != nil { // after a restart, only the snapshot has the entries
+				if n != nil {
 					snapshotNow(c.t, n)
 					c.stop(i)
 					c.start(i)
+					loop := c.nodes[i].loop // only the snapshot must have the entries
+					loop.DoAndWait(func() { loop.Host().LogTruncated(partition.GroupID(1), backlogBytes/jobBytes) })
 				}
 			}
 			c.start(node)

@@ -88,7 +88,7 @@ func (d drill) catchUp() error {
 		}
 	}
 	if d.diskBytes() != unlimited {
-		return nil // a small disk lowers the limit, and an erasure has other delays there
+		return nil // a small disk lowers the limit of the retained log
 	}
 	if installed := behind.running.node.Facts().Cluster.Snapshots.Installed; (installed > 0) != c.snapshot {
 		return fmt.Errorf("%s: node %d has installed %d snapshots", c.name, behind.number, installed)

@@ -62,6 +62,9 @@
 //     destroyed, and all other rules still hold. That is also so right after the first write of a new cluster,
 //     and as soon as a node with an empty disk is ready (health.go).
 //
+// In one drill, a follower misses many writes. It must catch up from the leader's disk without a snapshot, also through
+// crashes, and from a snapshot if that log is truncated or corrupt (catchup.go).
+//
 // These rules hold after the faults have ended:
 //
 //  7. Within 90 seconds, the members are exactly the running nodes, at their current addresses.

@@ -288,9 +288,10 @@ func (h *Host) LogNeeded(group uint32, withAbsent bool) (after uint64, needed bo
 	return max(after, r.log.onDisk.first()), after < r.log.last()
 }
 
-// LogTruncated reports that a group's entries up to index must no longer be read from disk.
+// LogTruncated reports that a group's entries up to index are no longer kept for other replicas.
 func (h *Host) LogTruncated(group uint32, index uint64) {
 	if r := h.replicas[group]; r != nil {
+		r.compact(index)
 		r.log.onDisk.dropBefore(index)
 	}
 }

@@ -142,7 +142,7 @@ func (s *Set) hasEnoughVoters(p *Partition) bool {
 	return !s.forming.Load() && len(p.raft.Configuration().Voters) >= int(s.minReplicas.Load())
 }
 
-// queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or for slow followers.
+// queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or to be applied.
 func (w raftWriter) queueSpaceFor(p *Partition) error {
 	loop := w.raftLoop
 	switch pendingBytes := loop.PendingBytes(); {
