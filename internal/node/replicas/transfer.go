@@ -128,7 +128,8 @@ func (m *Mover) handleTransfer(body []byte) error {
 		m.Loop.Host().Progress(group, func(p raftgroup.Progress) { loading[p.ID] = p.Loading })
 		for _, rep := range st.Conf.Replicas() {
 			if rep.Node == r.Node && loading[rep.ID] {
-				return fmt.Errorf("node %v is still loading partition %d: see vega-client cluster status", r.Node, r.Partition)
+				return fmt.Errorf("node %v is still loading partition %d: see vega-client cluster status",
+					r.Node, r.Partition)
 			}
 			if rep.Node == r.Node && rep.Role == raftgroup.Voter {
 				m.pinLeader(group)
