@@ -3,7 +3,7 @@ package raftgroup
 import (
 	"cmp"
 	"errors"
-	"os"
+	"io/fs"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -110,7 +110,7 @@ func (c *catchUp) sendAppend(entries []*raftpb.Entry) {
 // probe sends an empty append, which the follower rejects unless it has the entry at c.sent.
 func (c *catchUp) probe() {
 	if c.sent < c.r.log.onDisk.first() {
-		c.fallBack(os.ErrNotExist)
+		c.fallBack(fs.ErrNotExist)
 		return
 	}
 	c.sendAppend(nil)
@@ -128,12 +128,12 @@ func (c *catchUp) fallBack(cause error) {
 	node, _ := r.nodeOf(c.to)
 	logger := r.host.o.Logger.With("group", r.group, "to", node, "index", c.sent+1)
 	switch {
-	case !errors.Is(cause, os.ErrNotExist):
+	case !errors.Is(cause, fs.ErrNotExist):
 		logger.Error("cannot read the log on disk, so a replica needs a snapshot", "err", cause,
 			"do", "check this node's disk, and run BGREWRITEAOF here to replace the log before the next restart")
 		r.log.onDisk.dropBefore(c.sent + 1)
 	case c.sent > 0 && !p.explained: // a new replica always needs a snapshot, and a failed one is retried
-		logger.Info("a replica needs a snapshot, because the log on disk no longer has the entries that it lacks")
+		logger.Info("a replica needs a snapshot, because the log on disk no longer has the entries that it needs")
 		p.explained = true
 	}
 }
@@ -163,7 +163,7 @@ func (c *catchUp) receive(m *raftpb.Message) {
 		disk := &c.r.log.onDisk
 		hint := min(m.GetRejectHint(), index-1)
 		if applied := m.GetCommit(); applied >= hint {
-			// After a restart, the log may begin with the first entry that the follower lacks. The entry before
+			// After a restart, the log may begin with the first entry that the follower needs. The entry before
 			// it is committed, so the follower can supply its term.
 			disk.extend(hint, m.GetLogTerm())
 		}
@@ -220,7 +220,7 @@ func (h *Host) LogWasRead(q *LogRead) {
 		case e.err != nil:
 			c.fallBack(e.err)
 		case c.sent < c.r.log.onDisk.first():
-			c.fallBack(os.ErrNotExist)
+			c.fallBack(fs.ErrNotExist)
 		default:
 			c.sendEntries(e.entries)
 		}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"os"
+	"io/fs"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -57,7 +57,7 @@ func (q *LogRead) Run(log LogReader) {
 			e.start = start
 			waiting = append(waiting, e)
 		} else {
-			e.err = os.ErrNotExist
+			e.err = fs.ErrNotExist
 		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *entryRange) int { return cmp.Compare(a.start, b.start) })

@@ -155,7 +155,7 @@ func (c *replicated) step(b *testing.B) {
 	for _, n := range c.nodes {
 		n.inbox, n.coming = n.coming, n.inbox
 		for _, r := range n.host.order {
-			r.compact()
+			r.compact(r.applied)
 		}
 	}
 }

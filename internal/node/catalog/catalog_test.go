@@ -114,7 +114,7 @@ func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *m
 		t.Fatal(err)
 	}
 	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
-	if err := r.Start(raftgroup.HardState{Replica: raftgroup.FirstReplica}, nil, false); err != nil {
+	if err := r.Start(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: raftgroup.FirstReplica}}); err != nil {
 		t.Fatal(err)
 	}
 	stopped := make(chan struct{})

@@ -70,7 +70,7 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 	if !onDisk() {
 		t.Fatal("the test does not find the value")
 	}
-	wait, err := s.request(true)
+	wait, err := s.request(forNobody)
 	check(t, err)
 	check(t, wait(t.Context()))
 	if onDisk() {
@@ -80,7 +80,7 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 
 func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	s := NewScheduler(begunStore(t), SchedulerOptions{})
-	wait, err := s.request(true)
+	wait, err := s.request(forNobody)
 	check(t, err)
 	if !s.Status().Erasing || !s.Cancel() || wait(t.Context()) != ErrCancelled || !s.Status().EraseFailed || s.Cancel() {
 		t.Errorf("after Cancel: %+v", s.Status())

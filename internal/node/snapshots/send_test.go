@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -56,7 +57,7 @@ func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 	to.Dir.Cluster = from.Dir.Cluster
 	info, err := save()
 	check(t, err)
-	check(t, receiver.load(info))
+	check(t, receiver.load(info, new(atomic.Int64)))
 	if p := to.Partitions.OfGroup(1); p.Table.Len() != 2 || p.State().Index != 2 || to.Newest(1) != 2 {
 		t.Errorf("%d keys at %+v, newest snapshot %d", p.Table.Len(), p.State(), to.Newest(1))
 	}
