@@ -18,11 +18,16 @@ import (
 // askStartersEvery is well below the lowest value of replace-after.
 const askStartersEvery = 2 * controlEvery
 
+// maxStepMs is how long the progress may stand still before replace-after begins to count. Some steps of a startup
+// report no progress, and a single large value can take seconds.
+const maxStepMs = 60_000
+
 // Starter is a member that is down, and may be loading its data.
 type Starter struct {
 	stats.State             // empty if the member has not replied to the last call
 	reported    stats.State // its last reply
-	advancedAt  int64       // peers.States.NowMs of the last change of reported
+	// These are times of peers.States.NowMs: the last change of reported, and the last reply that counts as progress.
+	changedAt, advancedAt int64
 }
 
 // Starters returns the progress of the members that are down. The caller must not modify the result. It is nil unless
@@ -57,9 +62,14 @@ func (m *Member) watchStarters(ctx context.Context) {
 			}
 			s := m.Starters()[member.ID]
 			s.State = stats.State{}
-			if json.Unmarshal(replies[member.ID], &s.State) == nil && s.State != s.reported {
+			replied := json.Unmarshal(replies[member.ID], &s.State) == nil
+			now := m.Peers.NowMs()
+			if replied && s.State != s.reported {
 				s.reported = s.State
-				s.advancedAt = m.Peers.NowMs()
+				s.changedAt = now
+			}
+			if replied && now-s.changedAt < maxStepMs {
+				s.advancedAt = now
 			}
 			next[member.ID] = s
 		}
