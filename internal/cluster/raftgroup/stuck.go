@@ -184,8 +184,12 @@ func (l *Loop) limitAppend(from ring.NodeID, m *Message) bool {
 	}
 	if admit := l.env.AdmitEntries; admit != nil {
 		terms := l.arrivals[from].delayed
-		delayed := terms[m.Group] == m.Raft.GetTerm()
-		delete(terms, m.Group)
+		delayed := false
+		// A delay matters only for entries that look uncommitted, so it does not interrupt a catch-up.
+		if last := m.Raft.GetIndex() + uint64(len(m.Raft.Entries)); last > m.Raft.GetCommit() {
+			delayed = terms[m.Group] == m.Raft.GetTerm()
+			delete(terms, m.Group)
+		}
 		m.Raft.Entries = m.Raft.Entries[:admit(m.Group, m.Raft.Entries, m.Raft.GetCommit(), delayed)]
 	}
 	l.limitEntries(m)
