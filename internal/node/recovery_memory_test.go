@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -78,14 +79,17 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 					snapshotNow(c.t, n)
 					c.stop(i)
 					c.start(i)
-					loop := c.nodes[i].loop // only the snapshot must have the entries
-					loop.DoAndWait(func() { loop.Host().LogTruncated(partition.GroupID(1), backlogBytes/jobBytes) })
+					loop := c.nodes[i].loop // only the snapshots must have the entries
+					loop.DoAndWait(func() {
+						loop.Host().Groups(func(group uint32) { loop.Host().LogTruncated(group, math.MaxUint64) })
+					})
 				}
 			}
 			c.start(node)
 			suite.Eventually(c.t, "the snapshot is installed", func() bool {
 				return c.nodes[node].files.Newest(partition.GroupID(1)) > 100
 			})
+			c.awaitData(node, 0, 0) // the first backlog is back until the node learns that its deletion is committed
 		},
 	}
 	for name, history := range histories {
