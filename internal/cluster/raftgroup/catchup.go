@@ -271,8 +271,9 @@ func (r *replica) lowestNeeded(withAbsent bool) uint64 {
 	return lowest
 }
 
-// LogNeeded returns the index after which other replicas may need a group's log on disk. It returns false if they
-// need none of it. Without withAbsent, it considers only the followers that are in contact with this replica.
+// LogNeeded returns the index after which other replicas may need a group's log on disk, or zero if that is unknown.
+// It returns false if they need none of it. Without withAbsent, it considers only the followers that are in contact
+// with this replica.
 func (h *Host) LogNeeded(group uint32, withAbsent bool) (after uint64, needed bool) {
 	r := h.replicas[group]
 	switch {
@@ -285,7 +286,10 @@ func (h *Host) LogNeeded(group uint32, withAbsent bool) (after uint64, needed bo
 	default:
 		return 0, false
 	}
-	return max(after, r.log.onDisk.first()), after < r.log.last()
+	if after != 0 {
+		after = max(after, r.log.onDisk.first())
+	}
+	return after, after < r.log.last()
 }
 
 // LogTruncated reports that a group's entries up to index are no longer kept for other replicas.

@@ -76,7 +76,7 @@ func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func
 	return func() {
 		lost := 0
 		for group, after := range needed {
-			if _, ok := log.Locate(group, after+1); !ok && after < marks[group] {
+			if _, ok := log.Locate(group, after+1); !ok && after > 0 && after < marks[group] {
 				lost++
 				loop.Do(func() { loop.Host().LogTruncated(group, after+1) })
 			}
