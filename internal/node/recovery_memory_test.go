@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -74,16 +75,21 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 			c.stop(node)
 			pushSecond()
 			for i, n := range c.nodes {
-				if n != nil { // after a restart, only the snapshot has the entries
+				if n != nil {
 					snapshotNow(c.t, n)
 					c.stop(i)
 					c.start(i)
+					loop := c.nodes[i].loop // only the snapshots must have the entries
+					loop.DoAndWait(func() {
+						loop.Host().Groups(func(group uint32) { loop.Host().LogTruncated(group, math.MaxUint64) })
+					})
 				}
 			}
 			c.start(node)
 			suite.Eventually(c.t, "the snapshot is installed", func() bool {
 				return c.nodes[node].files.Newest(partition.GroupID(1)) > 100
 			})
+			c.awaitData(node, 0, 0) // the first backlog is back until the node learns that its deletion is committed
 		},
 	}
 	for name, history := range histories {

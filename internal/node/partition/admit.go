@@ -141,14 +141,14 @@ func (s *Set) hasEnoughVoters(p *Partition) bool {
 	return !s.forming.Load() && len(p.raft.Configuration().Voters) >= int(s.minReplicas.Load())
 }
 
-// queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or for slow followers.
+// queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or to be applied.
 func (w raftWriter) queueSpaceFor(p *Partition) error {
 	loop := w.raftLoop
 	switch pendingBytes := loop.PendingBytes(); {
 	case pendingBytes >= 2*w.QueueBytes:
 		return wal.BusyError("the writes that wait for a majority have filled twice log-queue-bytes; " +
 			"try again, and check the nodes' disks and network")
-	case loop.LogBytes() > w.QueueBytes+w.KeepBytes:
+	case loop.LogBytes() > w.QueueBytes+w.RaftLogBytes:
 		return wal.BusyError("the Raft logs in memory exceed their share by log-queue-bytes; " +
 			"try again, and look for a node that lags in vega-client cluster status")
 	case pendingBytes >= w.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):

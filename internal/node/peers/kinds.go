@@ -40,12 +40,13 @@ const (
 	CallHash            = 21 // the hash of a replica at a log index
 	CallSnapshotRoom    = 26 // does the node have memory for a snapshot?
 	CallEntryMemory     = 29 // reserve memory for large entries, or release it
+	CallProgress        = 34 // how far has the node loaded its data? The only call that a starting node handles
 )
 
 // The cluster version of each kind that is newer than clusterversion.Oldest. Read only.
 var (
 	newerFrames = [256]clusterversion.Version{}
-	newerCalls  = [256]clusterversion.Version{}
+	newerCalls  = [256]clusterversion.Version{CallProgress: clusterversion.V4}
 )
 
 // Flags that a node reports about itself, as 16 bits.
