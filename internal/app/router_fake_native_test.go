@@ -114,6 +114,8 @@ func (f *fakeProxyClient) one(
 			return wire.StatusOf(err), 0, nil
 		}
 		check(b.Key)
+	case wire.OpCount: // only RANDOMKEY asks, to weight the partitions
+		out = wire.AppendInt(nil, 1)
 	case wire.OpPersist:
 		check(body)
 	default:

@@ -51,13 +51,17 @@ func wideLog(x float64) wide {
 
 // wideExp returns e^x. It corrects Go's result by one step of Newton's method.
 func wideExp(x wide) float64 {
+	if math.Abs(x.high) > 700 { // Go's result may overflow too early, or lose precision
+		scale := math.Copysign(64, x.high)
+		return math.Ldexp(wideExp(x.plus(wideLog(2).times(wide{high: -scale}))), int(scale))
+	}
 	rough := math.Exp(x.high)
 	log := wideLog(rough)
 	return math.FMA(rough, (x.high-log.high)+(x.low-log.low), rough)
 }
 
-// maxExponent limits the arguments of wideExp to those whose results are far from an overflow or underflow.
-const maxExponent = 700
+// maxExponent limits the arguments of wideExp to those whose results are not certain to overflow or underflow.
+const maxExponent = 740
 
 func isPositiveAndFinite(x float64) bool { return x > 0 && x <= math.MaxFloat64 }
 

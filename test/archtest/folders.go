@@ -87,7 +87,7 @@ var mayImport = map[string]string{
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
 	"node/status":     "changelog cluster/... command node/... storage/wal",
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
-		"node/metagroup node/partition node/peers storage/store",
+		"node/metagroup node/partition node/peers node/split/fork storage/snapshot storage/store",
 
 	"node/snapshots": "cluster/... changelog command node/datadir node/memory node/metagroup node/partition " +
 		"node/peers node/recorder node/sideload storage/...",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -120,6 +121,37 @@ func TestFlushDB_FreesItsMemoryForTheNextWrites(t *testing.T) {
 		c.Want("+OK", "SELECT 2")
 		for i := range fits * 3 / 4 {
 			c.Want("+OK", "SET", i, value)
+		}
+	})
+}
+
+func TestKeyspaceEvents_AKeyExpiresExactlyOnceDuringASplit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addrs := vegadbtest.StartCluster(t, 3).Addrs()
+		admin := inprocess.Open(t, client.Options{Addresses: addrs})
+		var listeners []func() map[string]string
+		for _, addr := range append(addrs, inprocess.StartRouter(t, addrs).Addr()) {
+			listeners = append(listeners, listen(t, addr, "x"))
+		}
+		c := resptest.Dial(t, addrs[0])
+		want := map[string]string{}
+		for i := range 400 {
+			c.Want("+OK", "SET", i, "v", "PX", 1+5*i)
+			want[fmt.Sprint(i)] = "expired"
+		}
+		time.Sleep(time.Second)
+		if _, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0}`)); err != nil {
+			t.Fatal(err)
+		}
+		for range 200 { // writes advance the log's time, so that keys expire throughout the split
+			c.Want("+OK", "MSET a v b v c v d v")
+			time.Sleep(5 * time.Millisecond)
+		}
+		for i, events := range listeners {
+			if got := events(); !maps.Equal(got, want) {
+				t.Errorf("listener %d received %v, want one event for each of the 400 keys", i, got)
+			}
 		}
 	})
 }

@@ -5,12 +5,15 @@ package embedded
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // onNodeAndCluster runs a test at a standalone node and at a cluster. The clock of a bubble stands still
@@ -54,6 +57,20 @@ func TestScripts_EachSeeTheirOwnTime(t *testing.T) {
 		c.Pipeline([][]string{{"MULTI"}, script, script, {"EXEC"}})
 		c.Want(202, "SCARD times")
 	})
+}
+
+func TestScripts_SeeTheTimeAtWhichTheyStarted(t *testing.T) {
+	c := resptest.Dial(t, vegadbtest.Start(t).Addr()) // with the real clock, which advances during the loop
+	const source = `for i = 1, 3e6 do end
+	local now = redis.call('TIME')
+	return now[1] * 1000 + math.floor(now[2] / 1000)`
+	before := time.Now()
+	reply := c.Do([]string{"EVAL", source, "0"})
+	took := time.Since(before).Milliseconds()
+	seen, _ := strconv.ParseInt(strings.Trim(reply, ":\r\n"), 10, 64)
+	if offset := seen - before.UnixMilli(); offset < 0 || offset > took*9/10 {
+		t.Errorf("TIME returned %q, which is %d ms into a request of %d ms, want its start", reply, offset, took)
+	}
 }
 
 func TestSPop_MakesNewChoicesEachTime(t *testing.T) {

@@ -31,6 +31,7 @@ func derivedParameters() []derived {
 		{"bind", func(c *Server) string { host, _, _ := net.SplitHostPort(c.Addr); return host }, nil},
 		{"port", func(c *Server) string { _, port, _ := net.SplitHostPort(c.Addr); return port }, nil},
 		{"databases", fixed(strconv.Itoa(database.Count)), nil},
+		{"cluster-enabled", fixed("no"), nil},
 		{"import-mode", fixed("no"), setImportMode},
 	}
 }

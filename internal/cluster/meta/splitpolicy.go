@@ -29,10 +29,14 @@ type Usage struct {
 	// those bytes. The leader measures Slots only when a split depends on it.
 	Bytes int64    `json:"bytes,omitempty"`
 	Slots []uint16 `json:"slots,omitempty"`
+	// Shared lists the elements of Slots that represent huge collections, which a split normally does not copy.
+	Shared []uint16 `json:"shared,omitempty"`
 	// Capacity is the number of bytes that the partition's table can address. Zero means unknown.
 	Capacity int64 `json:"capacity,omitempty"`
 	// FreeBytes is the number of bytes that each replica's node can copy within its memory limit.
 	FreeBytes int64 `json:"room"`
+	// SpareBytes is the memory that each replica's node has left in its budget, regardless of the limit.
+	SpareBytes int64 `json:"spare,omitempty"`
 	// Observed is set if its leader has counted requests for long enough.
 	Observed bool `json:"observed,omitempty"`
 	// Recent are the requests of the last seconds, and Minute those of the last minute.
@@ -173,7 +177,7 @@ func (c *splitPolicy) tooWide(width int) bool {
 func (c *splitPolicy) tooLarge(middle uint16, u *Usage) bool {
 	aboveSetting := c.spreadsData() && c.Bytes > 0 && u.Bytes >= c.Bytes
 	nearCapacity := u.Capacity > 0 && u.Bytes >= u.Capacity/capacityShare
-	helps := len(u.Slots) == 0 || divided(u.samplesFrom(middle), int64(len(u.Slots)))
+	helps := len(u.Slots) == 0 || divided(countFrom(u.Slots, middle), int64(len(u.Slots)))
 	return (aboveSetting || nearCapacity) && helps
 }
 
@@ -217,13 +221,19 @@ func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitO
 	for moving := half; moving >= narrowest; moving = floorPowerOfTwo(moving - 1) {
 		at := last + 1 - uint16(moving)
 		bytes := u.Bytes * int64(moving) / int64(width)
+		var shared int64
 		if samples := int64(len(u.Slots)); samples > 0 {
-			bytes = u.Bytes * min(u.samplesFrom(at)+1, samples) / samples // rounded up
+			bytes = u.Bytes * min(countFrom(u.Slots, at)+1, samples) / samples // rounded up
+			shared = u.Bytes * countFrom(u.Shared, at) / samples
+		}
+		// A replica that lags has to copy the huge collections too, so its budget must be able to hold them.
+		if withMargin(bytes) > u.SpareBytes {
+			shared = 0
 		}
 		switch {
-		case bytes+bytes/4 > u.FreeBytes: // the size is an estimate
-		case onlyForSize && moving < half && bytes < u.FreeBytes/4:
-			return 0, NoMemory // only the small keys would move, which does not help
+		case withMargin(bytes-shared) > u.FreeBytes:
+		case moving < half && bytes < u.FreeBytes/4:
+			return 0, NoMemory // only a few small keys would move, which does not help
 		default:
 			return at, NoObstacle
 		}
@@ -231,11 +241,14 @@ func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitO
 	return 0, NoMemory
 }
 
+// withMargin adds a quarter to a size, because the size is an estimate.
+func withMargin(bytes int64) int64 { return bytes + bytes/4 }
+
 func floorPowerOfTwo(n int) int { return 1 << (bits.Len(uint(n)) - 1) }
 
-// samplesFrom counts the elements of Slots from a slot on.
-func (u *Usage) samplesFrom(at uint16) (count int64) {
-	for _, slot := range u.Slots {
+// countFrom counts the slots that are at least at.
+func countFrom(slots []uint16, at uint16) (count int64) {
+	for _, slot := range slots {
 		if slot >= at {
 			count++
 		}

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,6 +26,14 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	crossPartition := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
 	large := func(u *Usage) { u.Bytes = 1000 }
 	largeIn := func(slots ...uint16) func(*Usage) { return func(u *Usage) { u.Bytes, u.Slots = 1000, slots } }
+	hugeAtTheTop := func(spare int64) func(*Usage) {
+		return func(u *Usage) {
+			u.Shared = slices.Repeat([]uint16{15000}, 64)
+			u.Slots = append(u.Slots, u.Shared...)
+			u.FreeBytes = 250
+			u.SpareBytes = spare
+		}
+	}
 	for _, tc := range []struct {
 		name         string
 		nodes, width int
@@ -53,6 +62,8 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"large, one huge key", 5, eighth, 0, largeIn(7, 7, 7, 7, 7, 2000), SplitVerdict{}},
 		{"large, no memory for a huge key", 5, eighth, 0, func(u *Usage) { largeIn(7, 7, 7, 7, 7, 7, 1030, 1030, 1030, 1030, 1030, 1030)(u); u.FreeBytes = 400 },
 			SplitVerdict{ForSize, NoMemory, 0}},
+		{"a huge collection exceeds the limit", 5, all, 0, hugeAtTheTop(1000), SplitVerdict{ForBalance, NoObstacle, half}},
+		{"a huge collection exceeds the budget", 5, all, 0, hugeAtTheTop(400), SplitVerdict{ForBalance, NoMemory, 0}},
 		{"large, few slots", 5, 16, 0, large, SplitVerdict{}},
 		{"hot, on every node", 3, all, 0, load(busy), SplitVerdict{}},
 		{"hot, leaders spread", 3, all, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, half}},

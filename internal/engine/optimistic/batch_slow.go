@@ -129,6 +129,7 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	}
 	run.Account = &b.budget.account
 	e.Running.begin(run)
+	b.ws.scriptBegan = e.Clock()
 	m.control = control
 	m.before = m.bytes
 	m.largest = 0

@@ -104,6 +104,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.Database = outerDatabase
 	ws.inScript = false
 	ws.firstScriptKey = nil
+	ws.scriptBegan = time.Time{}
 	ws.readOnly = false
 	ws.allowOOM = false
 	return err

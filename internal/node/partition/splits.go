@@ -35,12 +35,13 @@ func (p *Partition) WithDefinitions() []int {
 
 // SweepTable is store.Table.SweepUntil that keeps the count of moved keys right.
 func (p *Partition) SweepTable(limit store.SweepLimit, now int64, most int) store.SweepResult {
-	if !p.Splits.HasMovedKeys() {
-		return p.Table.SweepUntil(limit, now, most)
-	}
 	p.mu.Lock()
 	moved := p.group.Moved()
 	p.mu.Unlock()
+	if !p.Splits.HasMovedKeys() {
+		limit.Moved = moved // a split leaves the moved keys that have already expired to the sweeper
+		return p.Table.SweepUntil(limit, now, most)
+	}
 	return p.Splits.Sweep(p.Table, moved, limit, now, most)
 }
 

@@ -52,12 +52,13 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 		}
 	}
 	need := c.parent.Table.Stats().Data // nearly always, even a copy of all keys would fit
+	var huge int64                      // the part of need that is in huge collections
 	var measuredAt time.Time
 	budget := s.Partitions.Limiter.Usage.Budget()
-	mayExceedLimit := func() bool { return s.blocksRepair(c) && need <= budget.Room() }
+	mayExceedLimit := func() bool { return need <= budget.Room() && (s.blocksRepair(c) || s.fits(need-huge)) }
 	for warned := false; !s.fits(need) && !mayExceedLimit(); {
 		if time.Since(measuredAt) >= measureEvery {
-			need = c.measure(ctx)
+			need, huge = c.measure(ctx)
 			measuredAt = time.Now()
 			continue
 		}
@@ -107,24 +108,29 @@ func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 	})
 }
 
-// measure returns the bytes that the copies can take. Both tables normally share large collections,
-// but these count too, because a replica that lags or restarts has to copy them.
-func (c *earlyCopy) measure(ctx context.Context) int64 {
+// measure returns the bytes that the copies can take, and how many of them are in huge collections. Both
+// tables normally share large collections, but these count too, because a replica that lags or restarts has to
+// copy them.
+func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 	var moves func(key []byte) bool
 	c.parent.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
 	table := c.parent.Table
+	tableBytes := table.Stats().Data
 	var copied, all int64
 	add := func(e *store.Entry) {
 		bytes := int64(len(e.Key)+entryOverhead) + e.Bytes()
 		all += bytes
 		if moves(e.Key) {
 			copied += bytes
+			if fork.IsHuge(e, tableBytes) {
+				huge += bytes
+			}
 		}
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
 	for cursor := table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
 		cursor = table.Scan(cursor, fork.ScanBatch, add)
 	}
-	share := float64(copied) / float64(max(all, 1))
-	return int64(share * float64(table.Stats().Data)) // with the rounding of the allocator
+	scale := float64(table.Stats().Data) / float64(max(all, 1)) // for the rounding of the allocator
+	return int64(scale * float64(copied)), int64(scale * float64(huge))
 }

@@ -34,6 +34,7 @@ type measurement struct {
 
 	bytes     int64 // of the keys from slot first to last
 	slots     []uint16
+	shared    []uint16
 	tableSize int64 // Stats.Data at the end of the scan
 	at        time.Time
 }
@@ -73,6 +74,7 @@ func (s *slotSizes) fill(ctx context.Context, u *meta.Usage, table *store.Table,
 	}
 	u.Bytes = m.bytes
 	u.Slots = m.slots
+	u.Shared = m.shared
 }
 
 func (m *measurement) finished() bool {
@@ -96,11 +98,16 @@ func (m *measurement) outdated(tableSize int64) bool {
 func (m *measurement) scan(ctx context.Context) {
 	defer close(m.done)
 	sizes := make([]int64, ring.Slots)
+	shared := make([]int64, ring.Slots)
+	tableSize := m.table.Stats().Data
 	add := func(e *store.Entry) {
 		if slot := ring.Slot(e.Key); slot >= m.first && slot <= m.last {
 			bytes := e.Memory()
 			sizes[slot] += bytes
 			m.bytes += bytes
+			if fork.IsHuge(e, tableSize) {
+				shared[slot] += bytes
+			}
 		}
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
@@ -112,6 +119,9 @@ func (m *measurement) scan(ctx context.Context) {
 		sum += bytes
 		for int64(len(m.slots))*m.bytes < sum*quantiles {
 			m.slots = append(m.slots, uint16(slot))
+		}
+		for range shared[slot] * quantiles / max(m.bytes, 1) {
+			m.shared = append(m.shared, uint16(slot))
 		}
 	}
 	m.tableSize = m.table.Stats().Data

@@ -26,11 +26,12 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 		u := partitionUsage{Last: last, Leads: leads}
 		u.Minute.All = 10
 		u.Bytes = free
+		u.Capacity = 4 * free
 		return &UsageReport{FreeBytes: free, Partitions: []partitionUsage{u}}
 	}
 	const all, half = ring.Slots - 1, ring.Slots/2 - 1
 	u := mergeUsage(twoNodes(), map[ring.NodeID]*UsageReport{first: report(900, all, true), second: report(500, all, false)})[0]
-	if u == nil || u.Minute.All != 20 || u.Bytes != 900 || u.FreeBytes != 500 {
+	if u == nil || u.Minute.All != 20 || u.Bytes != 900 || u.Capacity != 3600 || u.FreeBytes != 500 {
 		t.Errorf("want the requests of both, the leader's size and the least free memory: %+v", u)
 	}
 	for name, reports := range map[string]map[ring.NodeID]*UsageReport{

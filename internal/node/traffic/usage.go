@@ -13,6 +13,7 @@ import (
 // UsageReport is what one node has measured. It is the answer to peers.CallUsage.
 type UsageReport struct {
 	FreeBytes  int64            `json:"room"` // see meta.Usage
+	SpareBytes int64            `json:"spare,omitempty"`
 	Partitions []partitionUsage `json:"partitions"`
 }
 
@@ -47,6 +48,8 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 				led[p] = true
 				sums[p].Bytes = u.Bytes
 				sums[p].Slots = u.Slots
+				sums[p].Shared = u.Shared
+				sums[p].Capacity = u.Capacity
 				sums[p].Observed = u.Observed
 			}
 		}
@@ -58,8 +61,10 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 			continue
 		}
 		sums[p].FreeBytes = math.MaxInt64
+		sums[p].SpareBytes = math.MaxInt64
 		for _, r := range replicas {
 			sums[p].FreeBytes = min(sums[p].FreeBytes, reports[r.Node].FreeBytes)
+			sums[p].SpareBytes = min(sums[p].SpareBytes, reports[r.Node].SpareBytes)
 		}
 		usage[p] = &sums[p]
 	}

@@ -18,6 +18,8 @@ const (
 	feedShare = 16
 	// feedLifetime is how long a feed records events after its last reader has left.
 	feedLifetime = 10 * time.Second
+	// fromSplit is the position with which a relay asks for all events of a partition that has just been split off.
+	fromSplit = 1
 )
 
 // feeds has the latest events of each partition that a relay polls on this node.
@@ -26,6 +28,9 @@ type feeds struct {
 	buffers *budget.Budget
 	active  atomic.Int64 // feeds that record
 	all     []feed       // by partition
+	// firstNew is the number of the first partition that a split has created since the feeds became active. Such a
+	// partition records from its first event on, because the relays learn of it only later.
+	firstNew atomic.Int64
 }
 
 // feed has the latest events of one partition. A position is an offset in the stream of all encoded
@@ -33,12 +38,14 @@ type feeds struct {
 // life of this feed, is out of range.
 type feed struct {
 	recording atomic.Bool // changes with mu held
+	used      atomic.Bool // it has recorded at some time
 
 	mu      sync.Mutex
 	events  []byte
 	start   uint64        // position of events[0]
 	arrived chan struct{} // closed at the next event; nil: no reader waits
 	readers int
+	whole   bool // events begins with the first event of the partition
 	expiry  *time.Timer
 }
 
@@ -54,9 +61,9 @@ func (fs *feeds) init(node Node, buffers *budget.Budget) {
 // from a position on, and waits for the first one until ctx ends. The partition must exist.
 func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64) (reply []byte) {
 	f := &h.feeds.all[partition]
-	h.feeds.enter(f)
+	h.feeds.enter(partition)
 	defer h.feeds.leave(f)
-	f.await(ctx, from)
+	from = f.await(ctx, from)
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -70,12 +77,15 @@ func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64) (reply
 // end returns the position of the next event. f.mu is held.
 func (f *feed) end() uint64 { return f.start + uint64(len(f.events)) }
 
-// await waits for the next event, if the reader has seen all events so far.
-func (f *feed) await(ctx context.Context, from uint64) {
+// await waits for the next event, if the reader has seen all events so far. It returns the reader's position.
+func (f *feed) await(ctx context.Context, from uint64) uint64 {
 	f.mu.Lock()
+	if from == fromSplit && f.whole {
+		from = f.start
+	}
 	if from != f.end() {
 		f.mu.Unlock()
-		return
+		return from
 	}
 	if f.arrived == nil {
 		f.arrived = make(chan struct{})
@@ -86,21 +96,33 @@ func (f *feed) await(ctx context.Context, from uint64) {
 	case <-arrived:
 	case <-ctx.Done():
 	}
+	return from
 }
 
 // enter adds a reader, and starts to record if it is the first one.
-func (fs *feeds) enter(f *feed) {
+func (fs *feeds) enter(partition int) {
+	f := &fs.all[partition]
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.readers++
 	if f.recording.Load() {
 		return
 	}
-	f.start = 1 + rand.Uint64N(1<<62)
+	if fs.active.Load() == 0 {
+		fs.firstNew.Store(int64(fs.node.PartitionCount()))
+	}
+	f.whole = fs.isNew(partition)
+	f.start = fromSplit + 1 + rand.Uint64N(1<<62)
 	f.expiry = time.AfterFunc(feedLifetime, func() { fs.stopUnused(f) })
 	f.recording.Store(true)
+	f.used.Store(true)
 	fs.active.Add(1)
 	fs.node.Observation().Interest(1)
+}
+
+// isNew reports whether a partition was split off while the feeds were active, and has not recorded yet.
+func (fs *feeds) isNew(partition int) bool {
+	return int64(partition) >= fs.firstNew.Load() && !fs.all[partition].used.Load()
 }
 
 func (fs *feeds) leave(f *feed) {
@@ -141,6 +163,10 @@ func (fs *feeds) add(e *wire.Event) {
 	if e.Class == classMiss && !fs.node.Leads(partition) {
 		partition = 0
 	}
+	if fs.isNew(partition) {
+		fs.enter(partition)
+		fs.leave(&fs.all[partition])
+	}
 	fs.record(&fs.all[partition], e)
 }
 
@@ -166,6 +192,7 @@ func (fs *feeds) record(f *feed, e *wire.Event) {
 		// This may cut an event in two. No reader has a position inside an event.
 		dropped := len(f.events) - limit/2
 		f.start += uint64(dropped)
+		f.whole = false
 		f.events = append(make([]byte, 0, limit), f.events[dropped:]...)
 	}
 	fs.buffers.Add(cap(f.events) - charged)

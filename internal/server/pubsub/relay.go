@@ -113,7 +113,9 @@ func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, polled map
 	if slots == nil {
 		return
 	}
+	var from uint64 = fromSplit
 	if len(polled) == 0 {
+		from = 0
 		defer run.starting.Add(-1)
 	}
 	for partition := range slots.Len() {
@@ -122,15 +124,14 @@ func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, polled map
 		}
 		polled[partition] = true
 		run.starting.Add(1)
-		r.work.Go(func() { r.pollPartition(ctx, run, partition) })
+		r.work.Go(func() { r.pollPartition(ctx, run, partition, from) })
 	}
 }
 
-// pollPartition polls the leader of a partition until ctx ends. The first position is unknown to
-// every feed, so the first reply invalidates the keys that were read before it.
-func (r *relay) pollPartition(ctx context.Context, run *relayRun, partition int) {
+// pollPartition polls the leader of a partition until ctx ends. No feed has the position 0, so
+// the first reply to it invalidates the keys that were read before.
+func (r *relay) pollPartition(ctx context.Context, run *relayRun, partition int, position uint64) {
 	started := sync.OnceFunc(func() { run.starting.Add(-1) })
-	var position uint64
 	for {
 		events, err := r.poll(ctx, partition, position)
 		if ctx.Err() != nil {

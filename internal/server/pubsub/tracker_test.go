@@ -26,6 +26,7 @@ import (
 type testNode struct{ observation store.Observation }
 
 func (*testNode) MaxPartitions() int                { return 1 }
+func (*testNode) PartitionCount() int               { return 1 }
 func (*testNode) PartitionOf([]byte) int            { return 0 }
 func (*testNode) Leads(int) bool                    { return true }
 func (*testNode) HasReplica(int) bool               { return true }

@@ -16,8 +16,12 @@ func handleConfigGet(s *frontEnd, cmd call) {
 	}
 	pairs := s.shared.Parameters(matchSettings(cmd.args))
 	for i, p := range pairs {
-		if p.Name == "databases" && s.conn.RedisCluster { // some clients tell the kind of server by it
+		switch { // some clients tell the kind of server by these settings
+		case !s.conn.RedisCluster:
+		case p.Name == "databases":
 			pairs[i].Value = "1"
+		case p.Name == "cluster-enabled":
+			pairs[i].Value = "yes"
 		}
 	}
 	writeSettings(s.out, pairs)
