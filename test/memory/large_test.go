@@ -86,7 +86,10 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 		must(t, n.Start(within(t)))
 	})
 	r.measure(t, "growth", 2, func(t *testing.T) {
-		must(t, r.Grow(within(t), 5))
+		for range 2 {
+			_, err := r.Add(within(t))
+			must(t, err)
+		}
 		r.client(t, "cluster", "status", "--wait", "--within", stepTimeout.String())
 		for _, n := range r.Nodes() {
 			share := float64(memoryInfo(resptest.Dial(t, n.Addr))["used_memory"]) / float64(r.data)

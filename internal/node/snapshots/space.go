@@ -78,7 +78,7 @@ func (s *Store) freeBytes() (uint64, error) { return s.FS.Free(s.path) }
 // space free all the time would shorten the period that undo can reach.
 func (s *Store) freeSpaceFor(p *partition.Partition) {
 	if s.recorder != nil {
-		s.recorder.Expect(min(p.Table.Stats().Bytes, s.roundBytes(s.recordBytes())))
+		s.recorder.Expect(min(p.Table.Stats().Data, s.roundBytes(s.recordBytes())))
 	}
 }
 

@@ -91,7 +91,7 @@ func (c *Collector) Report() Report {
 	for i, p := range all { // not on the loop: a long entry may hold a stripe
 		table := p.Table.Stats()
 		keys := table.Entries - table.Staging - len(p.WithDefinitions())
-		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(keys), Bytes: table.Bytes}
+		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(keys), Bytes: table.Data}
 	}
 	k.Loop.Inspect(func() {
 		for i, p := range all {
