@@ -17,7 +17,7 @@ import (
 const (
 	// opening is the time of a run at which its scenario begins. It is fixed, so that the nodes'
 	// periodic work, such as a sync every second, has the same times in a scenario with every seed.
-	opening = 1500 * time.Millisecond
+	opening = 2000 * time.Millisecond
 	// startsApart keeps the nodes' ticks apart. Nodes that tick together split their votes more
 	// often than real ones.
 	startsApart = 11 * time.Millisecond
