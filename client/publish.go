@@ -31,22 +31,44 @@ func (p *publisher) setHeader(req *wire.Request) {
 }
 
 // Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and
-// PSUBSCRIBE in the Redis protocol), whichever node they are connected to. It returns how many
+// PSUBSCRIBE in the Redis protocol), whichever node or router they are connected to. It returns how many
 // clients that were.
 //
-// Each client gets the message at most once. Clients of a node that does not answer do not get it;
-// if no node answers, Publish returns an error. A message never arrives after one that was published
-// after its call had returned.
+// If Publish succeeds, each subscriber either gets the message exactly once or loses its connection, and
+// the message arrives before any that is published later. After an error that matches ErrUnknownOutcome, the
+// message may still arrive. While the cluster has nodes of release 0.3.0 or earlier, the subscribers of a node
+// that does not respond miss the message silently.
 func (c *Client) Publish(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
-	return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, false, channel, message)
+	return c.publish(ctx, 0, channel, message)
 }
 
 // PublishSharded is Publish for channels of SSUBSCRIBE.
 func (c *Client) PublishSharded(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
-	return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, true, channel, message)
+	return c.publish(ctx, wire.PublishShard, channel, message)
 }
 
-// ForwardMessage publishes a message for another publisher, or as the client's own if from is zero.
+func (c *Client) publish(ctx context.Context, flags uint8, channel string, message []byte) (int64, error) {
+	cl := c.begin(wire.OpPublish, "")
+	defer c.release(cl)
+	cl.req.OpFlags = flags | wire.PublishEverywhere
+	cl.value = wire.AppendPublish(nil, channel, message)
+	cl.raw = true
+	cl.partition = AnyPartition
+	err := c.do(ctx, cl)
+	if errors.Is(err, ErrUnsupported) { // an older node only serves its own subscribers
+		return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, flags != 0, channel, message)
+	}
+	if err != nil {
+		return 0, err
+	}
+	receivers, err := wire.DecodeInt(cl.dst)
+	if err != nil {
+		return 0, c.malformed(cl, err)
+	}
+	return receivers, nil
+}
+
+// ForwardMessage sends a message to each node separately, for another publisher or, if from is zero, for the client.
 func (c rawClient) ForwardMessage(
 	ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 ) (receivers int64, err error) {

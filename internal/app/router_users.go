@@ -33,6 +33,7 @@ func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
 	if err := json.Unmarshal(reply, &call); err != nil {
 		return err
 	}
+	r.nodesVersion.Raise(call.Version)
 	return r.users.Learn(call.Users)
 }
 

@@ -44,10 +44,14 @@ type Host interface {
 	// for other nodes. An error means that the node cannot tell at the moment.
 	FindScript(ctx context.Context, digest []byte) (source []byte, found bool, err error)
 	// Receivers returns the number of subscribers that a message would reach now.
-	Receivers(ctx context.Context, sharded bool, channel []byte) int64
-	// Publish sends a message. It may reveal the writes up to position, so subscribers get it only when the log
-	// is safe up to there.
-	Publish(ctx context.Context, from wire.Publisher, sharded bool, channel, payload []byte, position uint64)
+	Receivers(ctx context.Context, m *wire.Message) int64
+	// Publish sends the messages of a commit whose log entries do not carry them, and keeps them. token identifies
+	// the commit. The messages may reveal the writes up to position, so subscribers get them only when the log is
+	// safe up to there. On a standalone node, Publish does not block, and may be called with keys locked.
+	Publish(ctx context.Context, token uint64, messages []Message, position uint64)
+	// AwaitMessages calls done, on any goroutine, when the cluster has delivered the messages of a commit. With the
+	// token 0, it waits for those of all entries that this node has applied. It needs cluster version 4.
+	AwaitMessages(token uint64, done func(error))
 	// ReportsMisses reports whether KeyMissed has an effect: it publishes the event keymiss.
 	ReportsMisses() bool
 	KeyMissed(key []byte)
@@ -57,6 +61,12 @@ type Host interface {
 	// TakeBuffers charges n bytes of buffer-limit to an account. It may close other clients or end other scripts
 	// to free that memory.
 	TakeBuffers(account *budget.Account, n int) error
+}
+
+// Message is a PUBLISH of a script or transaction.
+type Message struct {
+	wire.Message
+	From wire.Publisher
 }
 
 // Engine is the part of *engine.Engine that a server uses. Package engine documents the methods. A

@@ -161,7 +161,9 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		if n := s.InFlight.Load(); n > 0 && err != nil {
 			s.Logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
 		}
+		s.Bus.Leave(ctx)
 		s.Cancel()
+		s.Bus.Close()
 		s.Background.Wait()
 		s.Hub.Close()
 		s.DiscoveryHub.Close()
@@ -226,21 +228,31 @@ type engineHost struct {
 	*pubsub.Hub
 }
 
-func (h engineHost) Receivers(ctx context.Context, sharded bool, channel []byte) int64 {
-	return h.ClusterReceivers(ctx, session.ChannelKind(sharded), channel)
+// Receivers implements request.Host.
+func (h engineHost) Receivers(ctx context.Context, m *wire.Message) int64 {
+	return h.CountReceivers(ctx, m)
 }
 
-// Publish implements request.Host. In a cluster, a message may be lost if a node fails, as always.
-func (h engineHost) Publish(
-	ctx context.Context, from wire.Publisher, sharded bool, channel, payload []byte, position uint64,
-) {
-	if !h.HasProxy() {
-		h.Hub.Publish(session.ChannelKind(sharded), channel, payload, position)
-		return
+// Publish implements request.Host.
+func (h engineHost) Publish(ctx context.Context, token uint64, messages []request.Message, position uint64) {
+	var unlogged []wire.Message
+	for _, m := range messages {
+		if token != 0 {
+			unlogged = append(unlogged, m.Message)
+		} else if !h.HasProxy() {
+			h.PublishHere(m.Message, position)
+		} else if _, err := h.PublishAndWait(ctx, m.From, m.Message); err != nil {
+			h.Logger.Warn("a message of a script did not reach all nodes", "error", err)
+		}
 	}
-	if _, err := h.Cluster.Publish(ctx, from, sharded, string(channel), payload); err != nil {
-		h.Logger.Warn("a message of a script did not reach all nodes", "error", err)
+	if token != 0 {
+		h.Shared.Bus.Announce(token, unlogged)
 	}
+}
+
+// AwaitMessages implements request.Host.
+func (h engineHost) AwaitMessages(token uint64, done func(error)) {
+	h.Shared.Bus.Await(token, func(_ int64, err error) { done(err) })
 }
 
 // Paused reports whether CLIENT PAUSE is in effect.

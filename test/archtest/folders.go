@@ -30,14 +30,15 @@ var mayImport = map[string]string{
 		"tools/archive tools/memscan tools/metadata tools/undo types",
 
 	// Front ends. They reach the data through a request.Backend.
-	"server": "auth request server/metrics server/native server/netloop server/pubsub server/redis " +
+	"server": "auth request server/metrics server/native server/bus server/netloop server/pubsub server/redis " +
 		"server/session",
 
 	"server/...":     "command/...",
 	"server/local":   "node/catalog node/peers cluster/ring storage/store cluster/nodeapi node/copies/... node/snapshots node/memory node/status node node/partition",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
-	"server/pubsub":  "cluster/ring command/... auth request storage/store",
+	"server/bus":     "",
+	"server/pubsub":  "cluster/ring command/... auth request server/bus storage/store",
 	"server/session": belowSessions + "server/netloop",
 	"server/redis":   belowSessions + "server/session server/redis/...",
 	"server/native":  belowSessions + "server/session",
@@ -165,7 +166,7 @@ const belowEngine = "engine/dataset engine/keyqueue auth cluster/coordinator clu
 
 // belowSessions is what a session and the front ends of both protocols may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
-	"server/otlp server/proxy server/pubsub storage/store "
+	"server/bus server/otlp server/proxy server/pubsub storage/store "
 
 const (
 	sockets    = "net "

@@ -24,10 +24,10 @@ func (g *Gate) Current() Version {
 	return max(Version(g.current.Load()), Oldest)
 }
 
-// Raise records that the cluster has reached a version. Only one goroutine at a time may call it.
+// Raise records that the cluster has reached a version.
 func (g *Gate) Raise(v Version) {
-	if v > g.Current() {
-		g.current.Store(uint32(min(v, Newest)))
+	for old := g.current.Load(); uint32(min(v, Newest)) > old; old = g.current.Load() {
+		g.current.CompareAndSwap(old, uint32(min(v, Newest)))
 	}
 }
 

@@ -88,9 +88,15 @@ type State interface {
 	KeyspaceEvents() string
 	// Observation reports changes of keys.
 	Observation() *store.Observation
+	// OnAnnouncement sets the function that gets the pub/sub messages of log entries.
+	OnAnnouncement(f Announce)
 	// VersionOffset returns the number that is added to a log index to get the version that clients see.
 	VersionOffset() wire.VersionOffset
 }
+
+// Announce gets the encoded wire.Announcement of a log entry that a replica has just applied, with the entry's
+// index and its timestamp in unix ms. It must neither block nor keep the announcement.
+type Announce func(partition int, index uint64, timestamp int64, announcement []byte)
 
 // Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.
 type Log interface {

@@ -64,6 +64,10 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	return nil
 }
 
+// TakeAnnouncement returns the pub/sub messages that the last call of Apply has committed, or nil. See
+// command.Applier.TakeAnnouncement.
+func (g *Group) TakeAnnouncement() []byte { return g.applier.TakeAnnouncement() }
+
 // write is one write on its way through the four steps of applyWrite.
 type write struct {
 	table       *store.Table

@@ -61,8 +61,9 @@ func (t *Transaction) StoreReply(sessionPartition *partition.Partition, id comma
 }
 
 // Commit appends the writes to the log, and ends the transaction. The reply must wait until the log is
-// safe up to position. After an error, Commit has called Rollback.
-func (t *Transaction) Commit() (position uint64, err error) {
+// safe up to position. After an error, Commit has called Rollback. Otherwise it calls committed before it
+// releases the locks.
+func (t *Transaction) Commit(committed func(position uint64)) (position uint64, err error) {
 	parts := t.submitted[:0]
 	for i := range t.locked {
 		p := &t.locked[i]
@@ -88,8 +89,10 @@ func (t *Transaction) Commit() (position uint64, err error) {
 	}
 	t.undo.Keep()
 	t.events.release()
+	position = max(position, t.position)
+	committed(position)
 	t.unlock()
-	return max(position, t.position), nil
+	return position, nil
 }
 
 // Rollback takes all changes back, and ends the transaction.

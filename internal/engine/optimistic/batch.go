@@ -68,6 +68,10 @@ type batch struct {
 
 // batchState is the part of a batch that is cleared when it takes new jobs.
 type batchState struct {
+	// token identifies the messages of the commit, and published is set once they are on their way.
+	token     uint64
+	published bool
+
 	lane      *lane
 	committer committer
 	// taken are the jobs that the batch has taken from the lane. The first ones run, and the others go back.
@@ -373,6 +377,7 @@ func (b *batch) runJob(j *job) error {
 	if err == nil {
 		err = ws.chargeReply(j)
 	}
+	j.messages = messageState{published: err == nil && len(ws.messages) != messages}
 	j.hasEffects = err == nil && (ws.writes != writes || len(ws.messages) != messages)
 	if b.listed && b.source.listingExpired() {
 		ws.abortErr = reserve.ErrTooLong

@@ -81,6 +81,9 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 			s.outcomes[i] = commitOutcome{partition: write.Parts[i].Partition, done: done}
 			write.Parts[i].Sink = &s.outcomes[i]
 		}
+		if !e.Clustered && len(s.ws.messages) > 0 {
+			s.outcomes[len(s.outcomes)-1].applied = s.publishLocked
+		}
 		position, err := e.Commit(&write)
 		s.position = max(s.position, position)
 		switch {

@@ -99,6 +99,8 @@ func (c *partitionCommitter) mayBeInFlight() bool {
 		return false
 	case c.leftLane, c.keys != nil, c.partitions != nil, c.writesReservedKey():
 		return false
+	case len(c.ws.messages) > 0 && !c.logsMessages():
+		return false
 	case c.claim != memory.Claim{}, c.ws.memory.bytes > maxInFlightBytes:
 		return false
 	}

@@ -28,6 +28,7 @@
 //	batch_slow.go      slow jobs; slow_semaphore.go limits their number
 //	batch_bulk.go      more time and larger entries for jobs that work through much data
 //	retries.go         a request that its client repeats; keyless.go if it has no declared keys
+//	messages.go        PUBLISH in a job
 //	script*.go         EVAL and FCALL, and ending a script
 //	listing.go         KEYS, FLUSHDB and their relatives in a job
 //	source_cluster.go  copies from any node

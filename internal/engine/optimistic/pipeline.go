@@ -77,7 +77,6 @@ type pipeline struct {
 type inFlightBatch struct {
 	pipeline *pipeline
 	jobs     []*job
-	messages []dataset.Message
 	position uint64
 	bytes    int
 	guardKey usedKey // has no version; its Partition is nil if the batch has no guard key
@@ -170,7 +169,6 @@ func (p *pipeline) collect() {
 		p.bytes -= f.bytes
 		p.ended++
 		clear(f.jobs)
-		clear(f.messages)
 	}
 }
 
@@ -182,7 +180,6 @@ func (p *pipeline) end(f *inFlightBatch) {
 	switch {
 	case f.err == nil:
 		setOutcomes(f.jobs, outcomeStored)
-		e.publish(f.messages, f.position)
 	case !errors.Is(f.err, partition.ErrUnknownOutcome) && !errors.Is(f.err, wal.ErrClosed):
 		if first { // later batches have failed only because this one has
 			e.prepareRerun(f.jobs, f.err)
@@ -212,7 +209,7 @@ func (p *pipeline) propose(c *partitionCommitter) bool {
 	b := c.batch
 	ws := c.ws
 	f := p.numbered(p.proposed)
-	*f = inFlightBatch{pipeline: p, jobs: f.jobs[:0], messages: f.messages[:0]}
+	*f = inFlightBatch{pipeline: p, jobs: f.jobs[:0]}
 	f.outcome[0].partition = c.partition
 	if p.empty() {
 		p.grown = 0
@@ -230,7 +227,6 @@ func (p *pipeline) propose(c *partitionCommitter) bool {
 
 	c.partition.CountJobs(len(b.jobs))
 	f.jobs = append(f.jobs, b.jobs...)
-	f.messages = append(f.messages, ws.messages...)
 	f.position = b.position
 	f.bytes = ws.memory.bytes
 	guardKey, changes := b.noteChanges(p.changed, p.proposed)

@@ -37,6 +37,8 @@ const (
 	// 72 is reserved.
 	OpPublish Op = 73 // see PublishBody
 	OpRouter  Op = 74 // a router polls a node for commands, see RouterPoll; needs an administrator
+	// OpExchange carries pub/sub between servers, see Exchange. It needs an administrator and cluster version 4.
+	OpExchange Op = 75
 )
 
 // Name returns the documented name, such as "GET".
@@ -75,7 +77,8 @@ var ops = [256]struct {
 	OpCommand:  {"COMMAND", allFlags},
 	OpAdmin:    {"ADMIN", 0},
 	OpBackup:   {"BACKUP", BackupEnd | BackupAll | BackupKeep},
-	OpPublish:  {"PUBLISH", PublishShard | PublishCount},
+	OpPublish:  {"PUBLISH", PublishShard | PublishCount | PublishEverywhere},
+	OpExchange: {"EXCHANGE", 0},
 	OpRouter:   {"ROUTER", 0},
 }
 
@@ -176,6 +179,8 @@ const (
 	BackupKeep   uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
 	PublishShard uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
 	PublishCount uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
+	// PUBLISH: the node sends the message to the whole cluster, instead of only to its own subscribers
+	PublishEverywhere uint8 = 1 << 2
 )
 
 // Flags of HISTORY.

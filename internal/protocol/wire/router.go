@@ -25,6 +25,8 @@ type RouterCall struct {
 	ID    uint64   `json:"id,omitempty"`
 	Args  [][]byte `json:"args,omitempty"` // none: no command has arrived in time
 	Proto int      `json:"resp,omitempty"` // version of RESP for the reply
+	// Version is the cluster version. Nodes of release 0.3.0 do not report it.
+	Version uint8 `json:"cluster_version,omitempty"`
 	// ScriptFlushes is the number of times that the cluster has executed SCRIPT FLUSH.
 	ScriptFlushes uint64 `json:"script_flushes,omitempty"`
 	// Users is set in the first reply of a connection, and if the node has newer users than the router.

@@ -77,6 +77,7 @@ type slotState interface {
 	IsStandby() bool
 	Slots() *atomic.Pointer[ring.Table]
 	Observation() *store.Observation
+	OnAnnouncement(f nodeapi.Announce)
 }
 
 func (s state) Isolated() bool { return s.Gossip().Isolated() }

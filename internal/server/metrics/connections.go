@@ -39,11 +39,12 @@ const (
 	ClosedHandshakeTimeout
 	ClosedFrameTimeout
 	ClosedWriteTimeout
-	ClosedKilled     // CLIENT KILL
-	ClosedFailedSync // the file for SYNC could not be completed
-	ClosedTLSError   // the TLS handshake has failed
-	ClosedCutOff     // the server reaches no working leader
-	CloseReasons     // number of reasons
+	ClosedKilled         // CLIENT KILL
+	ClosedFailedSync     // the file for SYNC could not be completed
+	ClosedTLSError       // the TLS handshake has failed
+	ClosedCutOff         // the server reaches no working leader
+	ClosedMissedMessages // the subscriber may have missed a message
+	CloseReasons         // number of reasons
 )
 
 // String returns the value of the metric's label.
@@ -52,5 +53,6 @@ func (r CloseReason) String() string {
 		"", "peer", "refused", "max_connections", "max_connections_per_address", "shutdown",
 		"protocol_error", "http", "input_limit", "output_limit", "buffer_limit", "idle_timeout",
 		"handshake_timeout", "frame_timeout", "write_timeout", "killed", "failed_sync", "tls_error", "cut_off",
+		"missed_messages",
 	}[r]
 }

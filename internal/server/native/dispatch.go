@@ -165,6 +165,8 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return serveAdmin(s, req)
 	case wire.OpRouter:
 		return serveRouter(s, req)
+	case wire.OpExchange:
+		return s.exchange(req)
 	}
 	return wire.ErrUnknownOp
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Kind is what a subscriber has subscribed to.
@@ -15,10 +16,10 @@ type Kind uint8
 
 // The kinds.
 const (
-	Channel Kind = iota // SUBSCRIBE
-	Pattern             // PSUBSCRIBE
-	Sharded             // SSUBSCRIBE: a namespace of its own
-	kinds
+	Channel Kind = wire.KindChannel // SUBSCRIBE
+	Pattern Kind = wire.KindPattern // PSUBSCRIBE
+	Sharded Kind = wire.KindSharded // SSUBSCRIBE: a namespace of its own
+	kinds        = Sharded + 1
 )
 
 // action returns what a subscription of this kind needs the right to.
@@ -116,13 +117,24 @@ func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 
 // Revoked returns the ids of the connections whose users have lost the right to a subscription.
 func (b *Broker) Revoked() map[uint64]bool {
+	return b.subscribersWhere(func(c *Client, kind Kind, name string) bool {
+		return !c.conn.User().MayOnChannel(kind.action(), []byte(name))
+	})
+}
+
+// Subscribers returns the ids of the connections that have a subscription.
+func (b *Broker) Subscribers() map[uint64]bool {
+	return b.subscribersWhere(func(*Client, Kind, string) bool { return true })
+}
+
+func (b *Broker) subscribersWhere(holds func(c *Client, kind Kind, name string) bool) map[uint64]bool {
 	ids := map[uint64]bool{}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	for kind, topics := range b.topics {
 		for name, t := range topics {
 			for _, s := range t.subscribers {
-				if c, ok := s.(*Client); ok && !c.conn.User().MayOnChannel(Kind(kind).action(), []byte(name)) {
+				if c, ok := s.(*Client); ok && holds(c, Kind(kind), name) {
 					ids[c.conn.ID()] = true
 				}
 			}

@@ -27,7 +27,7 @@ var (
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
 	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit or the memory budget")
 	errRouter      = resp.Err(
-		"a router has subscribers only for invalidations and keyspace events: subscribe at a node")
+		"a router serves this subscription only when all nodes run release 0.4.0 or later: subscribe at a node")
 )
 
 // subscriptions are the channels and patterns of a client.
@@ -68,7 +68,7 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	u := &c.subscriptions
 	size := subscriptionBytes(kind, name)
 	switch _, known := u.names[kind][string(name)]; {
-	case c.hub.node == nil && !reachesRouter(kind, name):
+	case c.hub.node == nil && !c.hub.usesBus() && !reachesRouter(kind, name):
 		return errRouter
 	case known:
 		return nil
@@ -82,6 +82,9 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 		c.release(size)
 		return err
 	}
+	if c.hub.Bus != nil {
+		c.hub.Bus.Subscribe(uint64(kind), own)
+	}
 	if u.names[kind] == nil {
 		u.names[kind] = map[string]struct{}{}
 	}
@@ -91,7 +94,7 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	return nil
 }
 
-// reachesRouter reports whether a router gets all messages of a subscription. PUBLISH goes to nodes.
+// reachesRouter reports whether a router gets all messages of a subscription even without the bus.
 func reachesRouter(kind Kind, name []byte) bool {
 	return kind != Sharded && (string(name) == invalidationChannel || hasEventPrefix(name))
 }
@@ -104,6 +107,9 @@ func (c *Client) Unsubscribe(kind Kind, name []byte) {
 		return
 	}
 	c.hub.Unsubscribe(kind, string(name), c)
+	if c.hub.Bus != nil {
+		c.hub.Bus.Unsubscribe(uint64(kind), string(name))
+	}
 	delete(u.names[kind], string(name))
 	c.release(subscriptionBytes(kind, name))
 	u.count--

@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/bus"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -41,17 +45,63 @@ func subscribeHandler(kind pubsub.Kind) handler {
 			s.retrySoon(cmd.args)
 			return
 		}
-		for _, name := range cmd.args[1:] {
-			if err := client.Subscribe(kind, name); err != nil {
-				request.WriteError(s.out, err)
-				continue
+		s.changeSubscriptions(cmd.spec, func(w *resp.Writer) {
+			for _, name := range cmd.args[1:] {
+				if err := client.Subscribe(kind, name); err != nil {
+					request.WriteError(w, err)
+					continue
+				}
+				client.Confirm(w, cmd.spec.Name, kind, name)
 			}
-			client.Confirm(s.out, cmd.spec.Name, kind, name)
-		}
+		})
 		s.conn.State.Input++ // later reads must see the writes whose messages the client has missed
-		s.conn.Status.Subscribed.Store(client.Subscribed())
-		s.publishInfo()
 	}
+}
+
+// changeSubscriptions calls change, which writes the confirmations. In a cluster, they are held back until all
+// nodes know of the change, and so are the messages that arrive in the meantime.
+func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.Writer)) {
+	client := s.pubsub()
+	if s.conn.Discovery || !s.shared.UsesBus() {
+		change(s.out)
+	} else {
+		w := s.awaitBus(spec)
+		if s.programs > 0 && !s.withinExec { // a long pipeline of such commands must not hold back all messages
+			client.WriteMessages(&w.Buf)
+		}
+		change(&w.Buf)
+		s.programs++
+		noteOf(w).finish = func(int) {
+			s.programs--
+			s.awaitingBus--
+		}
+		subscribed := client.Subscribed()
+		s.shared.Bus.Confirm(func(_ int64, err error) {
+			if err != nil && subscribed { // the client has subscriptions for which the guarantee does not hold
+				w.Buf.Buf = nil
+				w.Reply.Err = proxy.RESPError(bus.ErrIsolated)
+				w.Then = func() { s.conn.Fail(metrics.ClosedMissedMessages, err) }
+			}
+			w.Deliver()
+		})
+	}
+	s.conn.Status.Subscribed.Store(client.Subscribed())
+	s.publishInfo()
+}
+
+// awaitBus returns the pending reply of a command that waits for the bus. Its finish must decrement awaitingBus.
+func (s *frontEnd) awaitBus(spec *command.Spec) *session.PendingReply {
+	w := s.conn.NewPendingReply()
+	s.enqueue(w, spec)
+	s.awaitingBus++
+	return w
+}
+
+// mayFollowOnBus reports whether a command is one of pub/sub, and the connection only waits for others of that kind.
+// The bus keeps their order.
+func (s *frontEnd) mayFollowOnBus(spec *command.Spec) bool {
+	onlyBus := s.awaitingBus == s.conn.Queue.Open && s.awaitingBus < maxPendingReplies
+	return onlyBus && (spec.Has(command.Publishes) || strings.HasSuffix(spec.Name, "subscribe"))
 }
 
 // spanSlots reports whether channels are in several slots.
@@ -67,18 +117,18 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 		if len(names) == 0 {
 			names = client.Names(kind)
 		}
-		for _, name := range names {
-			client.Unsubscribe(kind, name)
-			if !s.withinExec { // otherwise the messages follow the reply to EXEC
-				client.WriteMessages(s.out)
+		s.changeSubscriptions(cmd.spec, func(w *resp.Writer) {
+			for _, name := range names {
+				client.Unsubscribe(kind, name)
+				if !s.withinExec { // otherwise the messages follow the reply to EXEC
+					client.WriteMessages(w)
+				}
+				client.Confirm(w, cmd.spec.Name, kind, name)
 			}
-			client.Confirm(s.out, cmd.spec.Name, kind, name)
-		}
-		if len(names) == 0 {
-			client.Confirm(s.out, cmd.spec.Name, kind, nil)
-		}
-		s.conn.Status.Subscribed.Store(client.Subscribed())
-		s.publishInfo()
+			if len(names) == 0 {
+				client.Confirm(w, cmd.spec.Name, kind, nil)
+			}
+		})
 	}
 }
 
@@ -94,15 +144,26 @@ func resetPubSub(s *frontEnd) {
 
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
-		if !s.shared.HasProxy() {
-			s.out.Count(s.shared.Hub.Publish(kind, cmd.args[1], cmd.args[2], s.conn.Gate.Until))
+		m := wire.Message{Kind: uint64(kind), Channel: cmd.args[1], Payload: cmd.args[2]}
+		shared := s.shared
+		if !shared.HasProxy() {
+			s.out.Count(shared.PublishHere(m, s.conn.Gate.Until))
 			return
 		}
-		channel := string(cmd.args[1])
-		message := bytes.Clone(cmd.args[2])
+		m = bus.Clone(m)
+		// Another node may have sent the messages of the client's last script or transaction.
+		needsFence := s.ranProgram && shared.UsesBus() && !shared.Bus.Current()
+		s.ranProgram = false
+		if shared.UsesBus() && !needsFence {
+			s.publishOnBus(cmd, m)
+			return
+		}
 		from := s.nextPublisher()
 		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
-			n, err := s.shared.Cluster.Publish(ctx, from, kind == pubsub.Sharded, channel, message)
+			if needsFence && shared.Bus.Fence(ctx) != nil {
+				return proxy.RESPError(bus.ErrIsolated)
+			}
+			n, err := shared.PublishAndWait(ctx, from, m)
 			if err != nil {
 				return proxy.RESPError(err)
 			}
@@ -112,9 +173,30 @@ func publishHandler(kind pubsub.Kind) handler {
 	}
 }
 
+// publishOnBus sends a message without stopping the connection.
+func (s *frontEnd) publishOnBus(cmd call, m wire.Message) {
+	if s.shared.Bus.Full() {
+		s.retrySoon(cmd.args)
+		return
+	}
+	w := s.awaitBus(cmd.spec)
+	noteOf(w).finish = func(int) { s.awaitingBus-- }
+	s.shared.Bus.Publish(m, func(receivers int64, err error) {
+		if err != nil {
+			w.Reply.Err = proxy.RESPError(err)
+		} else {
+			w.Buf.Int(receivers)
+		}
+		w.Deliver()
+	})
+}
+
 // kindOfChannels returns the channels that a subcommand of PUBSUB is about.
 func kindOfChannels(subcommand []byte) pubsub.Kind {
-	return session.ChannelKind(bytes.HasPrefix(bytes.ToLower(subcommand), []byte("shard")))
+	if bytes.HasPrefix(bytes.ToLower(subcommand), []byte("shard")) {
+		return pubsub.Sharded
+	}
+	return pubsub.Channel
 }
 
 func listChannels(s *Service, w *resp.Writer, args [][]byte) {

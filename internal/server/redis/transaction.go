@@ -181,7 +181,7 @@ func (t *transaction) enqueue(spec *command.Spec, args [][]byte) {
 func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 	t := &s.transaction
 	switch {
-	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
+	case s.conn.Backend != s.conn.Proxy, s.conn.Switched, s.awaitingBus > 0:
 		return false
 	case !t.open:
 		return spec.Tag == command.TagMulti

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
@@ -24,6 +25,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/server/bus"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
@@ -54,6 +56,8 @@ type Options struct {
 	Sentinel nodeapi.Sentinel
 	// RouterID identifies a process without a node: 32 hexadecimal digits, new at each start.
 	RouterID string
+	// NodesVersion is the highest cluster version that a node has reported to this router. A node has none.
+	NodesVersion *clusterversion.Gate
 	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
 	// vega-router has none. Without both, there is only the user default, without a password.
 	Users       *auth.Users
@@ -107,6 +111,7 @@ type Shared struct {
 	routerConns   routerConns
 
 	Hub          *pubsub.Hub
+	Bus          *bus.Bus
 	DiscoveryHub *pubsub.Hub // gets only the events of Sentinel
 	led          []bool      // partitions at the last call of CheckLeaders
 	ledBy        *ring.Table // the slots at that time
@@ -168,6 +173,10 @@ func NewShared(o Options, redisVersion string) *Shared {
 	s.LoginLimiter = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock, s.noteLockout)
 	s.Hub = s.newHub()
 	s.DiscoveryHub = s.newHub()
+	s.Bus = s.newBus()
+	if s.HasProxy() {
+		s.Hub.Bus = s.Bus
+	}
 	s.Users.OnChange(func() { s.EndRevoked(nil) })
 	s.Scripts = script.New(script.Options{
 		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),

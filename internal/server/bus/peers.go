@@ -1,0 +1,344 @@
+package bus
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const (
+	// heartbeatInterval is the pause between two status requests to a node, and between two calls of Options.Peers.
+	heartbeatInterval = 200 * time.Millisecond
+	// trustTimeout is how long a node assumes that a peer with which it was in sync still waits for it. It is
+	// less than lagTimeout.
+	trustTimeout = 600 * time.Millisecond
+	// maxPushes is the number of pushes to one node that may be in flight, and pushBytes the size after which a
+	// push takes no further record.
+	maxPushes = 8
+	pushBytes = 256 << 10
+)
+
+// peers are the other nodes.
+type peers struct {
+	all         []*peer
+	known       bool
+	refreshing  bool
+	refreshedAt time.Duration
+
+	// home is the index of the node from which a router pulls, modulo their number.
+	home      int
+	following bool // a pull from that node is in flight
+	// repairAt is the earliest time for a pull from another node. So a missing record is fetched only once.
+	repairAt time.Duration
+}
+
+type peer struct {
+	id     string
+	server uint64
+	// restartedAt is when this server noticed that the node had restarted, and so had lost its history.
+	restartedAt time.Duration
+	failing     bool // the last request has failed
+	heardAt     time.Duration
+
+	progress
+	sent   uint64
+	pushes int
+	// rewind is set if a push was not accepted. The records are sent again when the other pushes have ended.
+	rewind bool
+	// filterEpoch changes when the node misses a change of this server's subscriptions.
+	filterEpoch int
+
+	// gapUntil keeps this server from pulling from a node that no longer has the records that it needs.
+	gapUntil time.Duration
+
+	polling  bool
+	polledAt time.Duration
+	// status is a reply whose records this server has not all delivered, to a request from statusAt.
+	status   *wire.Exchange
+	statusAt time.Duration
+	// syncedAt is the latest time at which the node had nothing that this server still lacks.
+	syncedAt time.Duration
+}
+
+// nodes returns the number of nodes in the cluster.
+func (b *Bus) nodes() int {
+	if b.o.Router {
+		return len(b.peers.all)
+	}
+	return len(b.peers.all) + 1
+}
+
+func (b *Bus) majority() int { return b.nodes()/2 + 1 }
+
+// countNodes returns the number of nodes for which a condition holds. It always holds for this node.
+func (b *Bus) countNodes(holds func(*peer) bool) int {
+	n := b.nodes()
+	for _, p := range b.peers.all {
+		if !holds(p) {
+			n--
+		}
+	}
+	return n
+}
+
+func (b *Bus) current() bool {
+	trusted := b.countNodes(func(p *peer) bool { return b.now-p.syncedAt < trustTimeout })
+	return !b.o.Router && b.peers.known && trusted == b.nodes()
+}
+
+// refreshPeers updates the list of nodes in the background.
+func (b *Bus) refreshPeers() {
+	ps := &b.peers
+	if !b.active() {
+		ps.known = false
+		return
+	}
+	if ps.refreshing || (ps.known && b.now-ps.refreshedAt < heartbeatInterval) || b.now-ps.refreshedAt < tickInterval {
+		return
+	}
+	ps.refreshing = true
+	b.work.Go(func() {
+		ctx, cancel := context.WithTimeout(b.ctx, requestTimeout)
+		defer cancel()
+		ids, err := b.o.Peers(ctx)
+		b.lock()
+		defer b.unlock()
+		ps.refreshing = false
+		ps.refreshedAt = b.now
+		ps.known = ps.known || err == nil || len(ps.all) > 0 || b.o.Router
+		if err != nil {
+			return
+		}
+		ps.all = slices.DeleteFunc(ps.all, func(p *peer) bool { return !slices.Contains(ids, p.id) })
+		for _, id := range ids {
+			if !slices.ContainsFunc(ps.all, func(p *peer) bool { return p.id == id }) {
+				ps.all = append(ps.all, &peer{id: id})
+			}
+		}
+	})
+}
+
+// checkSync decides whether the server is in sync, and whether it must give up its subscribers.
+func (b *Bus) checkSync() {
+	for _, p := range b.peers.all {
+		if p.status != nil && b.history.covers(p.status.Have...) {
+			b.history.entries.merge(p.status.Entries...)
+			p.syncedAt = p.statusAt
+			p.status = nil
+		}
+	}
+	// Any set of this size has a node in common with every majority.
+	quorum := b.nodes() - b.majority() + 1
+	syncedAt := b.syncedAt
+	inSyncAt := func(at time.Duration) {
+		// A node that has restarted may have acknowledged records that it no longer has. So it counts
+		// only after the other nodes have confirmed that nothing from before its restart is missing.
+		reports := func(p *peer) bool { return p.syncedAt >= at && (!b.open || p.restartedAt <= b.syncedAt) }
+		if b.peers.known && b.nodes() > 0 && b.countNodes(reports) >= quorum {
+			syncedAt = max(syncedAt, at)
+		}
+	}
+	inSyncAt(b.now)
+	for _, p := range b.peers.all {
+		inSyncAt(p.syncedAt)
+	}
+	b.syncedAt = syncedAt
+
+	switch {
+	case !b.listening():
+		b.open = false
+	case !b.open:
+		b.open = b.syncedAt >= b.listenSince
+	case b.now-b.syncedAt > lossTimeout:
+		b.lose()
+	}
+	if o := &b.outbox; o.isolated {
+		o.isolated = b.countNodes(func(p *peer) bool { return p.heardAt > o.failedAt }) < b.majority()
+	}
+}
+
+// contactPeers starts the requests that are due.
+func (b *Bus) contactPeers() {
+	ps := &b.peers
+	for _, p := range ps.all {
+		b.push(p)
+		// Most records that a node reports are already on their way here. A router's pull may still be waiting.
+		patience := dependencyWait
+		if b.o.Router {
+			patience += pullWait
+		}
+		behind := p.status != nil && b.now-p.statusAt > patience && !p.failing
+		due := b.now-p.polledAt >= heartbeatInterval || p.polledAt < b.listenSince
+		switch {
+		case p.polling || !b.active():
+		case behind && b.now >= max(ps.repairAt, p.gapUntil):
+			ps.repairAt = b.now + heartbeatInterval
+			b.poll(p, wire.ExchangePull)
+		case due, p.failing && len(b.outbox.records) > 0 && b.now-p.polledAt >= tickInterval:
+			b.poll(p, wire.ExchangeStatus)
+		}
+	}
+	if b.o.Router && b.listening() && !b.mustSkip() && !ps.following {
+		b.follow()
+	}
+}
+
+// mustSkip reports whether this is a router that has no use for earlier messages, because it has only just begun
+// to listen, or does not listen at all.
+func (b *Bus) mustSkip() bool {
+	return b.o.Router && !b.open && (!b.listening() || b.history.skippedAt <= b.listenSince)
+}
+
+// push sends a node the records of the outbox that it has not been sent yet.
+func (b *Bus) push(p *peer) {
+	o := &b.outbox
+	if p.rewind && p.pushes == 0 {
+		p.rewind = false
+		p.sent = 0
+	}
+	p.sent = max(p.sent, o.completed())
+	for p.sent < o.last && p.pushes < maxPushes && !p.failing && !p.rewind {
+		request := wire.Exchange{Have: []wire.Position{{Stream: o.stream, Seq: o.completed()}}}
+		size := 0
+		hasFence := false
+		for _, r := range o.records[p.sent-o.completed():] {
+			if size > 0 && size+r.bytes > pushBytes {
+				break
+			}
+			size += r.bytes
+			hasFence = hasFence || r.isFence
+			request.Records = append(request.Records, r.Record)
+		}
+		first := request.Records[0].Position
+		p.sent += uint64(len(request.Records))
+		p.pushes++
+		b.request(p, &request, size, func(reply *wire.Exchange) {
+			p.pushes--
+			if reply == nil || len(reply.Receivers) < len(request.Records) {
+				p.rewind = true
+			}
+			if reply == nil || first.Stream != o.stream {
+				return
+			}
+			if hasFence {
+				b.require(reply.Have)
+			}
+			b.acknowledge(&p.progress, first.Seq, reply.Receivers)
+		})
+	}
+}
+
+// require makes the next record of this server follow the recent ones among some positions.
+func (b *Bus) require(positions []wire.Position) {
+	for _, p := range positions {
+		if time.Duration(p.Age)*time.Second < retireAge {
+			b.outbox.required.merge(p)
+		}
+	}
+}
+
+// poll sends a heartbeat, or pulls the records that this server lacks.
+func (b *Bus) poll(p *peer, flags uint64) {
+	p.polling = true
+	p.polledAt = b.now
+	b.pull(p, flags, func(progressed bool) {
+		p.polling = false
+		if progressed {
+			b.peers.repairAt = 0
+		}
+	})
+}
+
+// follow starts the long poll by which a router receives its messages.
+func (b *Bus) follow() {
+	ps := &b.peers
+	for range ps.all {
+		p := ps.all[(ps.home+int(b.server>>48))%len(ps.all)] // routers choose different nodes
+		if p.failing || b.now < p.gapUntil {
+			ps.home++
+			continue
+		}
+		ps.following = true
+		b.pull(p, wire.ExchangePull|wire.ExchangeWait, func(bool) { ps.following = false })
+		return
+	}
+}
+
+// pull sends a request without records. ended reports whether the reply had any.
+func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
+	request := wire.Exchange{Flags: flags}
+	if flags&wire.ExchangePull != 0 {
+		request.Have = b.have(2 * listedAge)
+	}
+	if b.o.Router && !p.lagging {
+		request.Flags |= wire.ExchangeFilter
+	}
+	epoch := p.filterEpoch
+	b.request(p, &request, 0, func(reply *wire.Exchange) {
+		ended(reply != nil && len(reply.Through) > 0)
+		if reply == nil || epoch != p.filterEpoch { // the node may have filtered by outdated subscriptions
+			return
+		}
+		for i := range reply.Records {
+			// A node that is catching up for its first subscriber must not give it old messages.
+			b.accept(&reply.Records[i], !b.open && !b.o.Router)
+		}
+		for _, position := range reply.Through {
+			b.advance(position)
+		}
+		hasGap := reply.Flags&wire.ExchangeGap != 0
+		needsAll := b.open && len(b.own.counts) > 0
+		switch {
+		case hasGap && needsAll: // another node may still have the records
+			p.gapUntil = b.now + trustTimeout
+		case hasGap, flags&wire.ExchangeStatus != 0 && b.mustSkip():
+			b.skipTo(reply)
+		}
+	})
+}
+
+// request sends a request of the given size to a node, and calls ended with b.mu held. The reply is nil after an
+// error.
+func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(reply *wire.Exchange)) {
+	o := &b.outbox
+	request.Server = b.server
+	sentAt := b.now
+	complete := wire.Position{Stream: o.stream, Seq: o.completed()}
+	b.work.Go(func() {
+		ctx, cancel := context.WithTimeout(b.ctx, requestTimeout+transferTime(size))
+		defer cancel()
+		reply := new(wire.Exchange)
+		body, err := b.o.Send(ctx, p.id, request.Append(nil))
+		if err == nil {
+			err = reply.Decode(body)
+		}
+		b.lock()
+		defer b.unlock()
+		p.failing = err != nil
+		if p.failing {
+			p.lagging = true
+			p.status = nil
+			ended(nil)
+			return
+		}
+		if p.server != reply.Server && p.server != 0 {
+			p.restartedAt = b.now
+			p.status = nil
+		}
+		p.server = reply.Server
+		p.heardAt = b.now
+		if seqOf(reply.Have, complete.Stream) >= complete.Seq || b.lastTick.Sub(o.lastAt) > retireAge {
+			p.lagging = false
+		}
+		if (p.status == nil || b.now-p.statusAt > lossTimeout) && sentAt > p.syncedAt {
+			p.status = &wire.Exchange{Have: reply.Have, Entries: reply.Entries}
+			p.statusAt = sentAt
+		}
+		if reply.Flags&wire.ExchangeHasTable == 0 && !p.lagging {
+			b.noteTableMissing(sentAt)
+		}
+		ended(reply)
+	})
+}

@@ -1,0 +1,142 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/bus"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+)
+
+// ClusterVersion returns the version that all nodes support, as far as this process knows.
+func (s *Shared) ClusterVersion() clusterversion.Version {
+	if s.HasNode() && s.HasProxy() {
+		return s.Cluster.Version().Current()
+	}
+	return s.NodesVersion.Current()
+}
+
+// UsesBus reports whether the messages of this process's clients go through the bus. A standalone node delivers
+// them itself, and a cluster that still has nodes of release 0.3.0 sends each message to each node.
+func (s *Shared) UsesBus() bool { return s.HasProxy() && s.Bus.Enabled() }
+
+func (s *Shared) newBus() *bus.Bus {
+	return bus.New(bus.Options{
+		Router:     !s.HasNode(),
+		Standalone: !s.HasProxy(),
+		Buffers:    s.Buffers,
+		Enabled:    func() bool { return s.Local.Ready() && s.ClusterVersion() >= clusterversion.V4 },
+		Peers:      s.otherNodes,
+		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
+			return s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
+		},
+		Leads:      func(partition int) bool { return s.Local.Partitions.Leads(partition) },
+		Deliver:    func(m *wire.Message) { s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
+		Receivers:  func(m *wire.Message) int { return s.Hub.Receivers(pubsub.Kind(m.Kind), m.Channel) },
+		Disconnect: s.disconnectSubscribers,
+	})
+}
+
+// otherNodes returns the IDs of the nodes of the cluster, except for this one.
+func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
+	if !s.HasNode() {
+		members, err := s.Cluster.Members(ctx)
+		for _, m := range members {
+			ids = append(ids, m.ID)
+		}
+		return ids, err
+	}
+	own, _ := s.Identity()
+	topology, _ := s.Local.Topology()
+	for _, node := range topology.Nodes {
+		if node.ID != own {
+			ids = append(ids, node.ID)
+		}
+	}
+	return ids, nil
+}
+
+func (s *Shared) disconnectSubscribers() {
+	subscribers := s.Hub.Subscribers()
+	for _, ses := range s.Sessions.Open() {
+		if subscribers[ses.ID] {
+			s.Disconnect(ses, metrics.ClosedMissedMessages, "the subscriber may have missed a message")
+		}
+	}
+}
+
+// announce implements nodeapi.Announce.
+func (s *Shared) announce(partition int, index uint64, timestamp int64, announcement []byte) {
+	// A node that replays its log at startup only needs the messages that may not have been sent before it stopped.
+	const recentMs = 10_000
+	if !s.Local.Ready() && s.NowMs()-timestamp > recentMs {
+		return
+	}
+	if err := s.Bus.Applied(partition, index, announcement); err != nil {
+		s.Logger.Error("a log entry has invalid pub/sub messages", "partition", partition, "index", index, "err", err)
+	}
+}
+
+// PublishHere delivers a message on a standalone node, and returns the number of its receivers. Subscribers get it
+// when the log is safe up to position.
+func (s *Shared) PublishHere(m wire.Message, position uint64) int {
+	return s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, position) + s.Bus.Record(m, position)
+}
+
+// PublishAndWait sends a message to the cluster, and returns the number of its receivers. It keeps m.
+func (s *Shared) PublishAndWait(ctx context.Context, from wire.Publisher, m wire.Message) (int64, error) {
+	if !s.UsesBus() {
+		return s.Cluster.Publish(ctx, from, m.Kind == wire.KindSharded, string(m.Channel), m.Payload)
+	}
+	for s.Bus.Full() {
+		if !timeutil.Sleep(ctx, RetryDelay) {
+			return 0, ctx.Err()
+		}
+	}
+	return bus.Wait(ctx, func(done bus.Done) { s.Bus.Publish(m, done) })
+}
+
+// countTimeout is short, because a script waits for the count while other clients wait for its keys.
+const countTimeout = 500 * time.Millisecond
+
+// CountReceivers returns how many clients of all servers would receive a message now. It only waits while the
+// cluster has nodes of release 0.3.0, and on a router. Then it leaves out the nodes that do not respond in time.
+func (s *Shared) CountReceivers(ctx context.Context, m *wire.Message) int64 {
+	if !s.HasProxy() || (s.HasNode() && s.UsesBus()) {
+		return int64(s.Bus.Receivers(m))
+	}
+	req := wire.Request{Op: wire.OpPublish, OpFlags: wire.PublishCount, Body: wire.AppendPublish(nil, m.Channel, "")}
+	if m.Kind == wire.KindSharded {
+		req.OpFlags |= wire.PublishShard
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	replies, err := s.Cluster.ForwardToAll(ctx, &req)
+	if err != nil {
+		return int64(s.Bus.Receivers(m))
+	}
+	var sum int64
+	for _, reply := range replies {
+		if n, err := wire.DecodeInt(reply); err == nil {
+			sum += n
+		}
+	}
+	return sum
+}
+
+// AwaitSafe waits until replies that depend on a log position may be sent.
+func (s *Shared) AwaitSafe(ctx context.Context, position uint64) error {
+	for !s.Local.Safe(position) {
+		if err := s.Local.Log.FlushLog(position); err != nil {
+			return err
+		}
+		if !timeutil.Sleep(ctx, RetryDelay) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
