@@ -1,0 +1,343 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// cluster connects buses through a network that delays and reorders requests, and whose links can be cut.
+type cluster struct {
+	t     *testing.T
+	nodes int // the servers with lower numbers are nodes, and the others are routers
+
+	mu      sync.Mutex
+	random  *rand.Rand
+	servers []*server
+	cut     map[[2]int]bool
+	leaders map[int]int // by partition
+}
+
+// server is one run of a process. It has at most one subscriber.
+type server struct {
+	*Bus
+	received     []string // guarded by cluster.mu
+	disconnected bool     // guarded by cluster.mu
+}
+
+func newCluster(t *testing.T, seed uint64, nodes, routers int) *cluster {
+	c := &cluster{t: t, nodes: nodes, random: rand.New(rand.NewPCG(seed, 0)), servers: make([]*server, nodes+routers)}
+	c.cut = map[[2]int]bool{}
+	c.leaders = map[int]int{}
+	for i := range c.servers {
+		c.start(i)
+	}
+	return c
+}
+
+func locked[T any](c *cluster, f func() T) T {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return f()
+}
+
+func (c *cluster) server(i int) *server { return locked(c, func() *server { return c.servers[i] }) }
+func (c *cluster) intN(n int) int       { return locked(c, func() int { return c.random.IntN(n) }) }
+
+// start starts a server, and ends its previous run.
+func (c *cluster) start(i int) {
+	s := new(server)
+	s.Bus = New(Options{
+		Router:  i >= c.nodes,
+		Buffers: budget.New(func() int64 { return 1 << 30 }),
+		Enabled: func() bool { return true },
+		Peers: func(context.Context) (ids []string, _ error) {
+			for n := range c.nodes {
+				if n != i {
+					ids = append(ids, strconv.Itoa(n))
+				}
+			}
+			return ids, nil
+		},
+		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
+			to, _ := strconv.Atoi(node)
+			if err := c.travel(ctx, i, to); err != nil {
+				return nil, err
+			}
+			reply, _, err := c.server(to).Serve(ctx, body)
+			return reply, errors.Join(err, c.travel(ctx, to, i))
+		},
+		Leads: func(partition int) bool { return locked(c, func() bool { return c.leaders[partition] == i }) },
+		Deliver: func(m *wire.Message) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if !s.disconnected {
+				s.received = append(s.received, string(m.Payload))
+			}
+		},
+		Receivers:  func(*wire.Message) int { return 1 },
+		Disconnect: func() { locked(c, func() bool { s.disconnected = true; return true }) },
+	})
+	c.t.Cleanup(s.Close)
+	old := c.server(i)
+	c.mu.Lock()
+	c.servers[i] = s
+	c.mu.Unlock()
+	if old != nil {
+		old.Close()
+	}
+}
+
+// travel delays a request or reply. A cut link holds it until the link heals, as TCP does.
+func (c *cluster) travel(ctx context.Context, from, to int) error {
+	for ctx.Err() == nil {
+		time.Sleep(time.Duration(500+c.intN(4000)) * time.Microsecond)
+		if !locked(c, func() bool { return c.cut[[2]int{from, to}] }) {
+			return ctx.Err()
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	return ctx.Err()
+}
+
+// isolate cuts the links between a server and others for a while.
+func (c *cluster) isolate(d time.Duration, one int, others ...int) {
+	c.mu.Lock()
+	for _, other := range others {
+		c.cut[[2]int{one, other}] = true
+		c.cut[[2]int{other, one}] = true
+	}
+	c.mu.Unlock()
+	time.Sleep(d)
+	c.mu.Lock()
+	clear(c.cut)
+	c.mu.Unlock()
+}
+
+func (c *cluster) subscribe(servers ...int) {
+	for _, i := range servers {
+		c.servers[i].Subscribe(wire.KindChannel, "c")
+		if _, err := Wait(c.t.Context(), c.servers[i].Confirm); err != nil {
+			c.t.Fatalf("subscribing at server %d: %v", i, err)
+		}
+	}
+}
+
+func message(payload string) wire.Message {
+	return wire.Message{Channel: []byte("c"), Payload: []byte(payload)}
+}
+
+func (c *cluster) publish(at int, payload string) (int64, error) {
+	return Wait(c.t.Context(), func(done Done) { c.server(at).Publish(message(payload), done) })
+}
+
+// apply applies a log entry with one message at some nodes.
+func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
+	a.Messages = []wire.Message{message(payload)}
+	for _, i := range nodes {
+		if err := c.server(i).Applied(partition, index, a.Append(nil)); err != nil {
+			c.t.Fatalf("Applied: %v", err)
+		}
+	}
+}
+
+// want checks what the subscribers of some servers have got after all timeouts have passed.
+func (c *cluster) want(payloads []string, servers ...int) {
+	c.t.Helper()
+	time.Sleep(5 * time.Second)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, i := range servers {
+		if s := c.servers[i]; s.disconnected || !slices.Equal(s.received, payloads) {
+			c.t.Errorf("server %d has %q, disconnected: %v; want %q", i, s.received, s.disconnected, payloads)
+		}
+	}
+}
+
+func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { runFaults(t, seed) }) })
+	}
+}
+
+// runFaults publishes a chain of messages, each at a random server, while one server after another fails.
+func runFaults(t *testing.T, seed uint64) {
+	nodes := 3 + 2*int(seed%2)
+	c := newCluster(t, seed, nodes, 2)
+	var all []int
+	for i := range c.servers {
+		all = append(all, i)
+	}
+	c.subscribe(all...)
+	subscribers := slices.Clone(c.servers)
+	restarted := map[int]bool{}
+	mayLose := map[int]bool{}
+	var faults sync.WaitGroup
+	faults.Go(func() {
+		for range 3 {
+			time.Sleep(time.Duration(c.intN(300)) * time.Millisecond)
+			victim := c.intN(len(all))
+			switch c.intN(4) {
+			case 0:
+				restarted[victim] = true
+				c.start(victim)
+			case 1:
+				c.isolate(6*time.Second, victim, c.intN(len(all)))
+			case 2:
+				c.isolate(2*time.Second, victim, all...)
+			default:
+				mayLose[victim] = true
+				c.isolate(time.Duration(4+c.intN(20))*time.Second, victim, all...)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+	ended := make(chan struct{})
+	go func() {
+		faults.Wait()
+		close(ended)
+	}()
+
+	var confirmed []string
+	for n := 0; ; n++ {
+		select {
+		case <-ended:
+		case <-time.After(time.Duration(c.intN(60)) * time.Millisecond):
+			at := c.intN(len(all))
+			if c.server(at).Fence(t.Context()) != nil {
+				continue
+			}
+			if _, err := c.publish(at, fmt.Sprint(n)); err == nil {
+				confirmed = append(confirmed, fmt.Sprint(n))
+			}
+			continue
+		}
+		break
+	}
+	time.Sleep(5 * time.Second)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, s := range subscribers {
+		got := slices.DeleteFunc(s.received, func(m string) bool { return !slices.Contains(confirmed, m) })
+		want := confirmed
+		if s.disconnected || restarted[i] {
+			want = confirmed[:min(len(got), len(confirmed))]
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("server %d has %q, want %q", i, got, want)
+		}
+		if s.disconnected && !mayLose[i] {
+			t.Errorf("server %d disconnected its subscriber although it could catch up", i)
+		}
+	}
+}
+
+func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(0, 2, 3)
+		go c.isolate(3*time.Second, 2, 0, 1, 3)
+		synctest.Wait()
+		for i, limit := range []time.Duration{time.Second, 20 * time.Millisecond} {
+			began := time.Now()
+			if _, err := c.publish(0, fmt.Sprint(i)); err != nil || time.Since(began) > limit {
+				t.Errorf("message %d took %v with error %v, want at most %v", i, time.Since(began), err, limit)
+			}
+		}
+		c.want([]string{"0", "1"}, 0, 2, 3)
+	})
+}
+
+func TestBus_AnIsolatedNodeRejectsMessagesAndDisconnectsOnlyItsOwnSubscribers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.subscribe(0, 1, 2)
+		go c.isolate(time.Minute, 0, 1, 2)
+		synctest.Wait()
+		for _, want := range []error{ErrUnconfirmed, ErrIsolated} {
+			if _, err := c.publish(0, "lost"); err != want {
+				t.Errorf("Publish = %v, want %v", err, want)
+			}
+		}
+		time.Sleep(5*time.Second - requestTimeout)
+		if !locked(c, func() bool { return c.servers[0].disconnected }) {
+			t.Error("the isolated node still has its subscriber after five seconds")
+		}
+		time.Sleep(time.Minute)
+		if _, err := c.publish(0, "healed"); err != nil {
+			t.Errorf("Publish after the partition: %v", err)
+		}
+		c.want([]string{"healed"}, 1, 2)
+	})
+}
+
+func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(3)
+		go c.isolate(time.Second, 3, 0, 1, 2)
+		synctest.Wait()
+		if n, err := c.publish(0, "lost"); err != nil || n != 2 {
+			t.Fatalf("Publish = %d, %v; want the subscribers of the node and the router", n, err)
+		}
+		for i := range 3 {
+			c.start(i)
+		}
+		time.Sleep(5 * time.Second)
+		if !locked(c, func() bool { return c.servers[3].disconnected }) {
+			t.Error("the router's subscriber is still connected")
+		}
+	})
+}
+
+func TestApplied_ReplicasSendWhatTheLeaderHasNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 5, 1)
+		c.subscribe(1, 4, 5)
+		c.apply(0, 7, wire.Announcement{Token: 1 << 20, Parts: 1}, "sent", 0, 1, 2)
+		c.apply(0, 8, wire.Announcement{Token: 2 << 20, Parts: 1}, "taken over", 1, 2) // the leader has crashed
+		c.want([]string{"sent", "taken over"}, 1, 4, 5)
+	})
+}
+
+func TestApplied_ACommitAcrossPartitionsKeepsItsPlaceInBothLogs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.leaders[1] = 1
+		c.subscribe(0, 1, 2, 3)
+		c.apply(0, 5, wire.Announcement{Token: 2 << 20, Part: 0, Parts: 2}, "both", 0)
+		c.apply(0, 6, wire.Announcement{Token: 3 << 20, Parts: 1}, "after", 0)
+		time.Sleep(100 * time.Millisecond) // the other leader is slow
+		c.apply(1, 8, wire.Announcement{Token: 1 << 20, Parts: 1}, "before", 1)
+		c.apply(1, 9, wire.Announcement{Token: 2 << 20, Part: 1, Parts: 2}, "both", 1)
+		c.want([]string{"before", "both", "after"}, 0, 1, 2, 3)
+	})
+}
+
+func FuzzServe(f *testing.F) {
+	r := wire.Record{Position: wire.Position{Stream: 1, Seq: 1}, Server: 3, Flags: wire.RecordTableBegins | wire.RecordTableEnds}
+	r.Messages = []wire.Message{message("m")}
+	r.Subscriptions = []wire.Subscription{{Kind: wire.KindPattern, Count: 1, Name: []byte("c*")}}
+	f.Add((&wire.Exchange{Server: 3, Flags: wire.ExchangePull | wire.ExchangeFilter, Records: []wire.Record{r}}).Append(nil))
+	f.Add((&wire.Announcement{Token: 1, Parts: 2, Messages: r.Messages}).Append(nil))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newCluster(t, 1, 1, 0).servers[0]
+			_ = s.Applied(0, 1, body)
+			if reply, _, err := s.Serve(t.Context(), body); err == nil && new(wire.Exchange).Decode(reply) != nil {
+				t.Errorf("the reply %x is invalid", reply)
+			}
+			synctest.Wait()
+		})
+	})
+}
