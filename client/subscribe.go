@@ -51,7 +51,7 @@ const (
 //		fmt.Println(message.Channel, string(message.Payload))
 //	}
 //
-// When Subscribe returns, the subscription is in place. Each message arrives at most once. The client
+// When Subscribe returns, the subscription is in place. No message is missed without a gap. The client
 // does not queue messages: if the loop is too slow, the server ends the connection at its output-limit,
 // which causes a gap. To miss nothing, use Watch or a Stream.
 func (c *Client) Subscribe(ctx context.Context, channels ...string) (*Subscription, error) {

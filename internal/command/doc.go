@@ -108,6 +108,7 @@
 //	22 timeline     no key; must be the only op of its entry. The id of a new timeline, i64
 //	23 verify       no key; must be the only op of its entry. The replicas hash their data at this index
 //	24 atomic       no key; must be the last op of an entry with limits. If a limit rejects any op, none is executed
+//	25 announce     no key. Length uvarint, the pub/sub messages of a commit (wire.Announcement)
 //
 // After a time, flush and swap may also come among other ops. Scripts, transactions and standbys use that.
 //

@@ -44,8 +44,8 @@
 // # Invariants
 //
 //   - A message that Publish has counted is written before the confirmation of UNSUBSCRIBE.
-//   - Messages of one publisher arrive in the order of its requests, whichever nodes send them. One that is too
-//     late for that is dropped (Publishers).
+//   - Messages arrive in the order of the calls of Publish. Package bus orders them between servers. Publishers
+//     does so for the clients and nodes of release 0.3.0, and drops a message that is too late.
 //   - A Message is shared by all subscribers, and never changes.
 //   - A client may get an invalidation for a key that has not changed. It never misses one.
 //   - The invalidation for a client's own write precedes the reply to its next command.

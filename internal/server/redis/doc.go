@@ -35,5 +35,5 @@
 // # Messages
 //
 // Package pubsub finds subscribers and tracks keys. A message waits for the log like a reply, because it
-// can reveal a write (pubsub.go).
+// can reveal a write (pubsub.go). In a cluster, package bus carries messages and subscriptions between servers.
 package redis
