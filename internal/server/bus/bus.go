@@ -207,7 +207,7 @@ func (b *Bus) step() (busy bool) {
 	if len(b.own.counts) > 0 {
 		b.listen()
 	}
-	if b.queues.bytes > 0 || len(b.outbox.records) > 0 {
+	if b.queues.bytes > 0 || len(b.outbox.records) > 0 || b.outbox.isolated {
 		b.activate()
 	}
 	if b.Enabled() {

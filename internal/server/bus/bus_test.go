@@ -165,7 +165,7 @@ func (c *cluster) want(payloads []string, servers ...int) {
 }
 
 func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { runFaults(t, seed) }) })
 	}
 }

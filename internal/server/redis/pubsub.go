@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -37,7 +36,7 @@ func subscribeHandler(kind pubsub.Kind) handler {
 	isEventChannel := func(name []byte) bool { return pubsub.IsEventChannel(kind, name) }
 	return func(s *frontEnd, cmd call) {
 		if kind == pubsub.Sharded && s.conn.RedisCluster && spanSlots(cmd.args[1:]) {
-			s.out.Error(request.ErrCrossSlot)
+			s.writer().Error(request.ErrCrossSlot)
 			return
 		}
 		client := s.pubsub()
@@ -101,7 +100,7 @@ func (s *frontEnd) awaitBus(spec *command.Spec) *session.PendingReply {
 // The bus keeps their order.
 func (s *frontEnd) mayFollowOnBus(spec *command.Spec) bool {
 	onlyBus := s.awaitingBus == s.conn.Queue.Open && s.awaitingBus < maxPendingReplies
-	return onlyBus && (spec.Has(command.Publishes) || strings.HasSuffix(spec.Name, "subscribe"))
+	return onlyBus && spec.Has(command.Publishes|command.Subscribes)
 }
 
 // spanSlots reports whether channels are in several slots.
