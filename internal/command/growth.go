@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -43,31 +44,39 @@ type Estimator struct {
 	// Overdrawn makes Estimate look up keys to compute Growth.Overdraft. Without it, the value may be too low.
 	Overdrawn bool
 
-	op    op
-	sizes Sizes
+	op        op
+	sizes     Sizes
+	lastPlain []byte // the name of the last command that Plain has accepted
 }
 
 // NewEstimator returns an Estimator for entries with these commands.
 func NewEstimator(commands *Table) *Estimator { return &Estimator{op: op{commands: commands}} }
 
-// Plain reports whether an entry is certainly a single op that adds no more than its own length. It is
-// much faster than Estimate.
-func (t *Table) Plain(entry []byte) bool {
-	var h header
-	ops, err := h.decode(entry)
-	if err != nil || h.count != 1 || len(ops) < 2 {
+// Plain reports whether a valid entry is certainly a single op that adds no more than its own length. It is
+// much faster than Estimate, because nearly every write passes it.
+func (e *Estimator) Plain(entry []byte) bool {
+	start := HeaderBytes
+	if hasFlag(entry, entryHasSession) {
+		start += sessionBytes
+	}
+	if len(entry) < start+2 || IsShared(entry) || Count(entry) != 1 {
 		return false
 	}
+	ops := entry[start:]
 	if ops[0] != opCall {
 		return true
 	}
 	_, size := binary.Uvarint(ops[2:])
 	name, _, ok := CutBytes(ops[2+max(size, 0):])
-	if !ok {
+	if !ok || bytes.Equal(name, e.lastPlain) {
+		return ok
+	}
+	spec := e.op.commands.Lookup(name)
+	if spec == nil || spec.Variant != nil || spec.Growth != nil {
 		return false
 	}
-	spec := t.Lookup(name)
-	return spec != nil && spec.Variant == nil && spec.Growth == nil
+	e.lastPlain = append(e.lastPlain[:0], name...)
+	return true
 }
 
 // smallPut is the length of a value that is not worth a look at the value which it replaces.

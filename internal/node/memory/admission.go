@@ -26,7 +26,6 @@ type Group interface {
 type Admission struct {
 	limiter   *Limiter
 	group     Group
-	commands  *command.Table
 	estimator *command.Estimator
 
 	queue []Reservation // in the order of the proposals
@@ -45,7 +44,7 @@ type Reservation struct {
 
 // NewAdmission returns the Admission of a partition whose entries have these commands.
 func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission {
-	return &Admission{limiter: l, group: group, commands: commands, estimator: command.NewEstimator(commands)}
+	return &Admission{limiter: l, group: group, estimator: command.NewEstimator(commands)}
 }
 
 // NeedsEstimate reports whether a write to standalone partitions must pass Estimate and Limiter.Admit. A single short
@@ -55,7 +54,7 @@ func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	if limit < MinLimit {
 		return false
 	}
-	return entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > Slack(limit) || !a.commands.Plain(first)
+	return entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > Slack(limit) || !a.estimator.Plain(first)
 }
 
 // Estimate adds to sum what an entry would add to the table of a standalone partition.
@@ -93,7 +92,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		return r, errFreeing
 	}
 	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
-	small := len(entry) <= smallEntry && a.bytes <= Slack(limit)/4 && a.commands.Plain(entry)
+	small := len(entry) <= smallEntry && a.bytes <= Slack(limit)/4 && a.estimator.Plain(entry)
 	if !small && a.group.Stalled() {
 		return r, wal.BusyError("the partition is executing a long write; try again, and look for it in SLOWLOG")
 	}

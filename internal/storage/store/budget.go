@@ -78,8 +78,8 @@ func (m *Memory) viewsShouldSpill() bool {
 // viewsLag reports whether writes should wait for the readers of views before the budget is short. A write saves
 // a whole range of entries, so the writes in flight can need many times their size.
 func (m *Memory) viewsLag() bool {
-	headroom := m.budget.Headroom()
-	return m.budget.Room() < headroom/2 && m.saved.Load() > headroom/4
+	saved := m.saved.Load()
+	return saved > 0 && saved > m.budget.Headroom()/4 && m.budget.Room() < m.budget.Headroom()/2
 }
 
 // free returns the resident bytes of the tables that are not in use.
