@@ -116,7 +116,7 @@ func (n *Node) makeParts(boot uint64) {
 		maxPartitions = ring.MaxPartitionsFor(maxPartitions)
 	}
 	if boot != 0 {
-		n.loop = o.newLoop(boot>>8, n.clock, func(err error) { n.fatal("replicate", err) })
+		n.loop = n.newLoop(boot >> 8)
 	}
 	n.peers = peers.NewStates()
 	n.leaders = peers.NewLeaders(n.nodeID, maxPartitions+1)

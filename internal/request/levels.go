@@ -16,3 +16,15 @@ func DefaultLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 	}
 	return level, 0
 }
+
+// ForwardedLevel returns the level that a server passes on for a client that has not chosen one. That is the
+// server's setting, with two exceptions. A server that is content with a lease leaves the choice to the leader, whose
+// own setting may forbid it. And the setting session is not passed on, because a proxy tracks log indexes only for
+// clients that have chosen this level.
+func ForwardedLevel(c *config.Server) (level wire.Consistency, arg uint64) {
+	level, arg = DefaultLevel(c)
+	if level == wire.Lease || level == wire.SessionReads {
+		return wire.ConsistencyDefault, 0
+	}
+	return level, arg
+}

@@ -168,7 +168,7 @@ func Default() Server {
 		MaxValueBytes: 64 << 20,
 		SweepBudget:   time.Millisecond,
 
-		ReadConsistency: "linearizable",
+		ReadConsistency: "lease",
 		ReadMaxAge:      time.Second,
 
 		PeerAddr: PeerAuto, RedisClusterAddr: RedisClusterAuto,

@@ -200,10 +200,10 @@ func dataSettings(c *Server) []*Setting {
 			value: sizeValue(&c.MaxValueBytes, 1<<10, 512<<20),
 		},
 		{
-			Name: "read-consistency", Example: "lease", Runtime: true,
+			Name: "read-consistency", Example: "linearizable", Runtime: true,
 			Help: "default consistency level of reads in a cluster",
-			Detail: "See [the levels](consistency.md). A connection or a request may choose another one. A single " +
-				"node is always linearizable.",
+			Detail: "See [the levels](consistency.md). A connection or a request may choose another one. `lease` " +
+				"relies on clocks, and `linearizable` does not. A single node is always linearizable.",
 			value: enumValue{&c.ReadConsistency, ReadLevels(), nil},
 		},
 		{

@@ -50,8 +50,8 @@
 //   - A linearizable read is executed only if two conditions are met. After the read arrived, a majority has
 //     confirmed that it follows this leader in this term. And everything that was committed by then is applied
 //     here (docs/decisions/0020 and 0091).
-//   - A lease ends before a leadership transfer begins. Its time counts from before the messages that confirm
-//     it were sent. After a start, a replica gives no vote for one election timeout.
+//   - While [SharedReadState.UseLease] returns true, no other replica has been elected in a later term. This is
+//     the only guarantee that depends on clocks (lease.go).
 //   - The first record of a replica is a hard state (its term and vote). A group that a split has created begins
 //     with a RecordFork instead, which also names the parent group. That first record is durable before a
 //     snapshot of the group is put in place. So a snapshot without a hard state shows that records are lost.
@@ -84,11 +84,11 @@
 //	bad networks     impeded: a leader that cannot commit steps down, although its heartbeats arrive
 //	bad followers    stuck: a follower answers heartbeats, but takes no entries
 //	catching up      catchup, logread, terms, loading
-//	reads            reads, lease
+//	reads            reads, rounds, lease, instant
 //	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message
 //	after a crash    recovery, damage, halt, power_cut
-//	optimisations    group_commit, spare, commit_notices, heartbeats, large, early, rounds, follower_reads
+//	optimisations    group_commit, spare, commit_notices, heartbeats, large, early, follower_reads
 //
 // # Goroutines and locks
 //

@@ -25,6 +25,8 @@ type Host struct {
 	o            Options
 	logger       raftLogger
 	now          int64 // ms, from a clock that never goes back
+	wall         int64 // unix ms, read together with now
+	startedAt    int64
 	noVotesUntil int64 // after a start, the node gives no vote until this time
 	abstains     bool  // see SetAbstaining
 	replicas     map[uint32]*replica
@@ -58,7 +60,7 @@ type Host struct {
 func NewHost(o Options, nowMs int64) *Host {
 	o.setDefaults()
 	h := &Host{
-		o: o, logger: newRaftLogger(o.Logger), now: nowMs,
+		o: o, logger: newRaftLogger(o.Logger), now: nowMs, startedAt: nowMs,
 		replicas: map[uint32]*replica{}, spare: spareAppends{},
 	}
 	h.heartbeats.out = map[ring.NodeID][]byte{}
@@ -72,20 +74,6 @@ func (h *Host) electionMs() int64 { return int64(h.o.ElectionTicks) * h.o.TickMs
 
 // MaxTicks is the maximum number of consecutive calls of Tick after a pause.
 const MaxTicks = 3
-
-// leaseMs returns the length of a leader lease. A voter that has heard from the leader gives no vote for
-// one election timeout. So after a confirmed round, no other leader can be elected for that time.
-//
-// The lease counts from before the round was sent. It is shorter than the election timeout for three
-// reasons: a voter may catch up on several ticks after a pause, its next tick may come immediately, and clocks
-// may run at different speeds (10 %).
-func (h *Host) leaseMs() int64 {
-	ms := int64(h.o.ElectionTicks-MaxTicks-1) * h.o.TickMs * 9 / 10
-	if mutant.On(mutant.LongLease) {
-		ms *= 10 // bug: another leader may be elected meanwhile
-	}
-	return ms
-}
 
 // Limits for the traffic of a group.
 const (
@@ -148,6 +136,14 @@ func (h *Host) Remove(group uint32) {
 
 // Now sets the time in ms. The clock must never go back.
 func (h *Host) Now(ms int64) { h.now = max(h.now, ms) }
+
+// SetClocks is like Now, but also sets the wall clock.
+func (h *Host) SetClocks(now Instant) {
+	h.Now(now.Monotonic)
+	h.wall = now.Wall
+}
+
+func (h *Host) instant() Instant { return Instant{h.now, h.wall} }
 
 // Tick advances the time of every group by one tick. Call it at most MaxTicks times in a row.
 func (h *Host) Tick() {

@@ -45,12 +45,11 @@ type requests struct {
 }
 
 // Read is a request to wait until the state of a group may be read. By default, that is a linearizable read:
-// see Host.Read, also for Lease. If At is not 0, it only waits until that index is applied. For AtFollower,
+// see Host.Read. If At is not 0, it only waits until that index is applied. For AtFollower,
 // see Host.ReadAtFollower.
 type Read struct {
 	Group      uint32
 	At         uint64
-	Lease      bool
 	AtFollower bool
 	Waiter     Waiter
 }
@@ -82,7 +81,7 @@ func (in *Inbox) Read(r Read) bool {
 		return false
 	}
 	in.waiting.reads = append(in.waiting.reads, r)
-	in.unlockAndWakeForReads(!in.roundPending || r.At != 0 || r.Lease)
+	in.unlockAndWakeForReads(!in.roundPending || r.At != 0)
 	return true
 }
 

@@ -17,7 +17,7 @@ import (
 // Loop is the event loop that runs all Raft groups of a node on one goroutine (the "Ready loop" of etcd's
 // Raft). It passes events to its Host, and carries out the resulting Effects: see Loop.iterate in propose.go.
 //
-// Other goroutines use the methods of its Inbox, and NowMs, Stats, ReadBytes and Durable. Host, Record,
+// Other goroutines use the methods of its Inbox, and NowMs, Now, Stats, ReadBytes and Durable. Host, Record,
 // HasBacklog and ProposeMeta are only for the loop's goroutine: see Inbox.Do.
 type Loop struct {
 	Inbox
@@ -190,7 +190,7 @@ func (l *Loop) read(r Read) {
 	case r.AtFollower:
 		ok = l.host.ReadAtFollower(r.Group, r.Waiter)
 	case r.At == 0:
-		ok = l.host.Read(r.Group, r.Waiter, r.Lease)
+		ok = l.host.Read(r.Group, r.Waiter)
 	default:
 		ok = l.host.ReadAt(r.Group, r.At, r.Waiter)
 	}
@@ -230,3 +230,6 @@ func (l *Loop) Stats() stats.Raft { return *l.stats.Load() }
 
 // NowMs returns the time of Options.Clock in ms. It is safe for concurrent use.
 func (w *logWriter) NowMs() int64 { return w.o.Clock().Milliseconds() }
+
+// Now reads both clocks. It is safe for concurrent use.
+func (l *Loop) Now() Instant { return Instant{l.NowMs(), l.o.Wall().UnixMilli()} }

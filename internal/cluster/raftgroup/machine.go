@@ -9,8 +9,8 @@ import (
 // Machine is the replicated state machine of a group: the state that its committed entries change. Apply and
 // Advance are called once for each index, in the order of the log, and must be deterministic.
 //
-// With RaftConfig.Batches, Apply, Advance and Refusal may run on another goroutine while the host calls Lease
-// and Refusal: see apply.go.
+// With RaftConfig.Batches, Apply, Advance and Refusal may run on another goroutine while the host calls
+// Refusal: see apply.go.
 type Machine interface {
 	// Apply applies a proposed entry. w is the waiter of the proposal if it was made at this replica, and
 	// otherwise nil. Apply may pass results to w, by methods that the two agree on. The host calls w.Done
@@ -22,8 +22,6 @@ type Machine interface {
 	// Advance is called for an entry of Raft itself, which changes no data. conf is the new configuration if
 	// the entry has changed it, otherwise nil.
 	Advance(index, term uint64, conf *Configuration)
-	// Lease sets the end of the leader lease, in ms of the host's clock; 0: no lease.
-	Lease(until int64)
 	// Refusal converts the reason of a failure into the error for a waiter, for example by adding the address
 	// of the leader. The reason is ErrNotLeader, ErrUnknown, ErrTimeout, or an error of Apply or of the Gate.
 	Refusal(reason error) error
@@ -102,6 +100,7 @@ func (h *Host) traits(group uint32, entry []byte) Traits {
 func (r *replica) announceAppended(e *raftpb.Entry) {
 	if recordType(e) == RecordConf {
 		r.lastConfIndex = e.GetIndex()
+		r.dropLease()
 	}
 	var proposed []byte
 	if recordType(e) == RecordEntry {

@@ -164,5 +164,4 @@ func (f applyFunc) Apply(_, _ uint64, entry []byte, w Waiter) error {
 }
 
 func (applyFunc) Advance(uint64, uint64, *Configuration) {}
-func (applyFunc) Lease(int64)                            {}
 func (applyFunc) Refusal(reason error) error             { return reason }

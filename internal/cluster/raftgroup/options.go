@@ -27,6 +27,9 @@ type Options struct {
 	RequestTimeout time.Duration
 	// Classify returns the traits of a proposed entry. By default, no entry has any.
 	Classify func(entry []byte) Traits
+	// Leases reports whether leaders may take leases (lease.go). It must not return true before all nodes keep
+	// the promises that a lease relies on. By default, there are no leases.
+	Leases func() bool
 	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
 	// process. It must be far below the highest uint64.
 	Seed   uint64
@@ -37,6 +40,8 @@ type Options struct {
 	// Clock returns the time of a monotonic clock. Ticks fall on its multiples of TickMs, so that they share
 	// a wake-up with other periodic work on the same clock. Default: the time since NewLoop.
 	Clock func() time.Duration
+	// Wall is the wall clock. It reveals that the machine was suspended: see Instant. Default: time.Now.
+	Wall func() time.Time
 	// InboxBytes limits the received frames that wait for the loop; default 4 MiB.
 	InboxBytes int
 	// Policy and SegmentBytes are those of the log. Partitions is the argument of LogReserve.
@@ -64,6 +69,12 @@ func (o *Options) setDefaults() {
 	if o.RequestTimeout > 0 {
 		electionMs := int64(o.ElectionTicks) * o.TickMs
 		o.RequestTimeout = max(o.RequestTimeout, time.Duration(electionMs)*time.Millisecond)
+	}
+	if o.Leases == nil {
+		o.Leases = func() bool { return false }
+	}
+	if o.Wall == nil {
+		o.Wall = time.Now
 	}
 	o.KeepBytes = cmp.Or(o.KeepBytes, 256<<10)
 	o.CatchUpBytes = cmp.Or(o.CatchUpBytes, 16<<20)

@@ -15,7 +15,7 @@ import (
 // the round. After the confirmation, they may be executed when everything up to the round's commit index is
 // applied. There are two kinds of rounds. The host's rounds are for all groups that are led here
 // (rounds.go), and for followers that could also forward their reads (follower_reads.go). Raft's own
-// ReadIndex rounds are for other followers, and for reads that begin a lease; each has its own context.
+// ReadIndex rounds are for other followers; each has its own context.
 type readQueue struct {
 	machine  Machine
 	shared   *SharedReadState
@@ -23,7 +23,6 @@ type readQueue struct {
 
 	unassigned []Waiter    // in no round yet
 	since      int64       // arrival of the first of them
-	lease      bool        // one of them needs a lease
 	rounds     []raftRound // in progress, oldest first
 	next       uint64      // context of the next round
 	waiting    []waitingRead
@@ -38,7 +37,7 @@ type readQueue struct {
 
 type raftRound struct {
 	context uint64
-	began   int64 // start time on the host's clock, before the first message
+	began   Instant // start time on the host's clock, before the first message
 	readers []Waiter
 }
 
@@ -47,18 +46,18 @@ type waitingRead struct {
 	index   uint64
 	expires int64
 	w       Waiter
-	began   int64 // start time of its round; 0: no round
+	began   Instant // start time of its round; zero: no round
 	// leaderTime is that in the answer to a follower; otherwise 0.
 	leaderTime int64
 }
 
-// maxRounds is the maximum number of rounds of each kind that a group may have in progress.
-const maxRounds = 4
+// maxRaftRounds is the maximum number of Raft's rounds that a group may have in progress.
+const maxRaftRounds = 4
 
 // Read starts a linearizable read (ReadIndex). It calls w.Done when two conditions are met: a majority has
 // confirmed after this call that the leader still leads, and everything committed by then is applied here.
-// With lease, the leader also gets a new lease, which costs more.
-func (h *Host) Read(group uint32, w Waiter, lease bool) bool {
+// It never relies on a lease.
+func (h *Host) Read(group uint32, w Waiter) bool {
 	r := h.replicas[group]
 	if r == nil {
 		return false
@@ -72,7 +71,6 @@ func (h *Host) Read(group uint32, w Waiter, lease bool) bool {
 		r.reads.since = h.now
 	}
 	r.reads.unassigned = append(r.reads.unassigned, w)
-	r.reads.lease = r.reads.lease || lease
 	r.markDirty()
 	return true
 }
@@ -97,18 +95,17 @@ func (r *replica) startReads() {
 	if len(q.unassigned) == 0 || r.lead == 0 || r.commitUnknown() {
 		return
 	}
-	if r.role == raft.StateLeader && !q.lease {
+	if r.role == raft.StateLeader {
 		r.joinNextRound()
 		return
 	}
-	if len(q.rounds) >= maxRounds {
+	if len(q.rounds) >= maxRaftRounds {
 		return
 	}
 	q.next++
 	r.host.counters.ReadRounds++
-	q.rounds = append(q.rounds, raftRound{q.next, r.host.now, q.unassigned})
+	q.rounds = append(q.rounds, raftRound{q.next, r.host.instant(), q.unassigned})
 	q.unassigned = nil
-	q.lease = false
 	r.rn.ReadIndex(le.AppendUint64(nil, q.next))
 }
 
@@ -133,17 +130,13 @@ func (r *replica) raftConfirmed(s *raft.ReadState) {
 	done := q.rounds[0]
 	q.rounds = q.rounds[1:]
 	r.host.counters.ReadRoundsOK++
-	// Wait until everything that earlier leaders have acknowledged is applied here.
-	if r.applied >= s.Index && r.role == raft.StateLeader && r.transferTerm != r.term {
-		r.c.Machine.Lease(done.began + r.host.leaseMs())
-	}
 	r.confirmed(s.Index, done.began, done.readers)
 }
 
 // confirmed completes the reads of a round as soon as its index is applied.
-func (r *replica) confirmed(index uint64, began int64, readers []Waiter) {
+func (r *replica) confirmed(index uint64, began Instant, readers []Waiter) {
 	if r.applied >= index {
-		r.c.Reads.SetFresh(began)
+		r.c.Reads.FreshAt.Advance(began)
 		for _, w := range readers {
 			w.Done()
 		}
@@ -161,9 +154,7 @@ func (q *readQueue) applied(index uint64) {
 		if w.index > index {
 			return false
 		}
-		if w.began != 0 {
-			q.shared.SetFresh(w.began)
-		}
+		q.shared.FreshAt.Advance(w.began)
 		if w.leaderTime != 0 { // not earlier: an entry before the index may extend the life of a key
 			q.shared.LeaderTime.Store(w.leaderTime)
 		}
@@ -184,7 +175,6 @@ func (r *replica) expireReads() {
 	if len(q.unassigned) > 0 && q.since < old {
 		q.fail(reason, q.unassigned...)
 		q.unassigned = nil
-		q.lease = false
 	}
 	if len(q.following) > 0 && q.following[0].since < old {
 		q.failFollowing()
@@ -193,7 +183,7 @@ func (r *replica) expireReads() {
 		q.fail(reason, q.asked[0].readers...)
 		q.asked = slices.Delete(q.asked, 0, 1)
 	}
-	for len(q.rounds) > 0 && q.rounds[0].began < old {
+	for len(q.rounds) > 0 && q.rounds[0].began.Monotonic < old {
 		q.fail(reason, q.rounds[0].readers...)
 		q.rounds = q.rounds[1:]
 	}
@@ -210,7 +200,7 @@ func (r *replica) expireReads() {
 	}
 	clear(q.waiting[len(kept):])
 	q.waiting = kept
-	if n := len(q.asked); n > 0 && r.host.now-q.asked[n-1].began >= r.host.o.TickMs {
+	if n := len(q.asked); n > 0 && r.host.now-q.asked[n-1].began.Monotonic >= r.host.o.TickMs {
 		r.joinNextRound()
 	}
 }
@@ -225,7 +215,7 @@ func (q *readQueue) fail(reason error, readers ...Waiter) {
 // restartRounds moves the reads of rounds that cannot succeed to a new round.
 func (q *readQueue) restartRounds() {
 	for _, round := range q.rounds {
-		q.requeue(round.readers, round.began)
+		q.requeue(round.readers, round.began.Monotonic)
 	}
 	for _, round := range q.asked {
 		q.requeue(round.readers, round.since)
@@ -255,6 +245,5 @@ func (q *readQueue) failAll(err error) {
 		q.fail(err, w.w)
 	}
 	q.unassigned = nil
-	q.lease = false
 	q.waiting = nil
 }

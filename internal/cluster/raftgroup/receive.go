@@ -28,12 +28,12 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 		r.checkAppend(m)
 		return !r.halted && !r.hasOutdatedSummary(m)
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		// After a restart, this replica does not know which leader it has supported. That leader's lease
-		// may still be valid, so the replica gives no vote until the lease has expired.
+		// After a restart, this replica does not know whether it has a healthy leader, so it waits for one before
+		// it helps to replace it. The lease of a leader that runs release 0.3.0 relies on this.
 		return h.now >= h.noVotesUntil
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
 		// A follower does not need these answers. With a higher term, they would make it forget its leader,
-		// and that the leader's lease may still be valid.
+		// and so support other candidates too early.
 		if r.role == raft.StateFollower {
 			return false
 		}

@@ -55,15 +55,14 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 	return r.rn.ProposeConfChange(cc)
 }
 
-// Transfer transfers the leadership to another voter. The lease ends first. It does nothing if that voter is loading
-// a snapshot, because writes would stop for an election timeout in vain.
+// Transfer transfers the leadership to another voter. It does nothing if that voter is loading a snapshot,
+// because writes would stop for an election timeout in vain.
 func (h *Host) Transfer(group uint32, to uint64) {
 	r := h.replicas[group]
 	if r == nil || !r.leads() || r.transferring != 0 || to == r.id || r.isLoading(to) {
 		return
 	}
 	r.transferring = h.now
-	r.c.Machine.Lease(0) // the other replica starts an election without regard to the lease
 	r.transferTerm = r.term
 	h.counters.Transfers++
 	r.rn.TransferLeader(to)

@@ -13,8 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Optimisation: one message to each node confirms the reads of all groups. Without this file, each group would
-// use Raft's own ReadIndex.
+// One message to each node confirms the reads of all groups.
 //
 // Read rounds confirm that a leader still leads, for ReadIndex. A leader may answer a linearizable read
 // only if it was still the leader after the read arrived. Raft checks this with a heartbeat to each voter,
@@ -28,8 +27,7 @@ import (
 // nothing was committed in a later term, and the leader's commit index included everything that was
 // committed.
 //
-// A round does not extend the leader lease: the voters do not promise to wait for an election timeout. A
-// read that needs a new lease uses Raft's heartbeats, see Host.Read.
+// This argument uses no clock. A confirmed round also gives the leader a lease, which does (lease.go).
 //
 // docs/decisions/0020 has the full argument. The same rounds carry the questions of followers to their
 // leaders (follower_reads.go).
@@ -118,7 +116,21 @@ type rounds struct {
 	allAt         int64  // start time of that round
 	ranked        int    // how many nodes have answered that round
 	confirmations []byte // buffer for an answer
+
+	overlap   bool  // the network is slow, so a round does not wait for the previous one
+	fastUntil int64 // the network counts as fast until this time
+	inSameMs  int   // the number of rounds that started at the time began
 }
+
+// Limits for overlapping rounds.
+const (
+	maxRoundsPerMs = 4
+	// maxRounds is the number of unanswered rounds that a group keeps track of.
+	maxRounds = 64
+	// fastForMs is how long the network counts as fast after a round was answered within the millisecond in which
+	// it started. It is long because a busy node often delays the answers on a fast network.
+	fastForMs = 5000
+)
 
 // peer is another node that gets questions or answers.
 type peer struct {
@@ -143,6 +155,9 @@ func (r *replica) joinNextRound() {
 // So the next round starts when the first node has answered the last one: the fastest node sets the pace,
 // and a slow or dead node delays nothing. If no node answers, the next round starts after one tick.
 //
+// On a slow network, that wait would add half a round trip to the average read. There, rounds overlap instead,
+// and only their rate is limited.
+//
 // Once per tick, a round asks all voters. The rounds until the next tick ask only the voters that answered
 // fastest, just enough for a majority.
 func (h *Host) beginRound(fx *Effects) {
@@ -159,6 +174,10 @@ func (h *Host) beginRound(fx *Effects) {
 			q.peers[i].rank = 0
 		}
 	}
+	if q.began != h.now {
+		q.inSameMs = 0
+	}
+	q.inSameMs++
 	q.began = h.now
 	q.answered = true
 	for i := range q.peers {
@@ -168,9 +187,10 @@ func (h *Host) beginRound(fx *Effects) {
 		q.asking[i] = nil
 		r.reads.asking = false
 		r.askLeader()
-		if len(r.reads.unassigned)+len(r.reads.asked) == 0 {
+		if len(r.reads.unassigned)+len(r.reads.asked) == 0 && !r.lease.renewalDue {
 			continue
 		}
+		r.lease.renewalDue = false
 		if h.replicas[r.group] == r && r.role == raft.StateLeader && !r.commitUnknown() {
 			r.addQuestions()
 		}
@@ -184,9 +204,15 @@ func (h *Host) beginRound(fx *Effects) {
 	}
 }
 
-// RoundPending reports whether a round is waiting for its first answer. More reads can wait for that answer and
-// share the next round.
-func (h *Host) RoundPending() bool { return !h.rounds.answered && h.now < h.rounds.began+h.o.TickMs }
+// RoundPending reports whether the next round must wait, either for an answer or until Host.WakeAt. More reads can
+// arrive in the meantime and share that round.
+func (h *Host) RoundPending() bool {
+	q := &h.rounds
+	if q.overlap {
+		return !q.answered && h.now == q.began && q.inSameMs >= maxRoundsPerMs
+	}
+	return !q.answered && h.now < q.began+h.o.TickMs
+}
 
 // addQuestions adds a question for each voter of the group to the new round.
 func (r *replica) addQuestions() {
@@ -276,6 +302,8 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 			p.waits = true
 		case r.term != e.term || r.lead != e.from:
 			continue
+		default:
+			r.promise()
 		}
 		e.to, e.from = e.from, e.to
 		yes = e.append(yes)
@@ -290,7 +318,13 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	if m.Seq > q.newest { // not a round of this process
 		return
 	}
-	q.answered = q.answered || m.Seq == q.newest
+	if m.Seq == q.newest {
+		if h.now == q.began {
+			q.fastUntil = h.now + fastForMs
+		}
+		q.overlap = h.now >= q.fastUntil
+		q.answered = true
+	}
 	if p := q.peer(from); m.Seq == q.askedAll && p.rank == 0 {
 		q.ranked++
 		p.rank = q.ranked
@@ -333,7 +367,7 @@ func (h *Host) sendAnswers(fx *Effects) {
 type inRound struct {
 	seq     uint64
 	index   uint64 // commit index when the round began
-	began   int64
+	began   Instant
 	since   int64 // arrival of the oldest read
 	readers []Waiter
 }
@@ -346,7 +380,7 @@ type roundAnswer struct {
 // reads of the last one move to the new round: a later round confirms them too.
 func (q *readQueue) assignToRound(r *replica) {
 	h := r.host
-	in := inRound{seq: h.rounds.newest, index: r.commit, began: h.now, since: h.now, readers: q.unassigned}
+	in := inRound{seq: h.rounds.newest, index: r.commit, began: h.instant(), since: h.now, readers: q.unassigned}
 	if len(q.unassigned) > 0 {
 		in.since = q.since
 	}
@@ -385,6 +419,7 @@ func (r *replica) completeRounds() {
 		if !r.conf.isQuorum(confirms) {
 			continue
 		}
+		r.takeLease(q.asked[n-1].began)
 		for _, round := range q.asked[:n] {
 			r.host.counters.ReadRoundsOK++
 			r.confirmed(round.index, round.began, round.readers)

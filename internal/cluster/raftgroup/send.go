@@ -24,17 +24,18 @@ import (
 // Nothing here waits, and nothing is sent again. If the transport drops a frame, the loop only tells Raft that
 // the node is unreachable. Raft then finds out what the follower has, and continues from there.
 //
-// The plain path is the call of AppendMessage near the end of replica.send. Two of the other branches are needed:
-// a follower that is behind the log on disk gets a snapshot (catchup.go), and a node whose leader could not
-// commit stays out of elections for a while (impeded.go). The rest are optimisations: heartbeats.go, spare.go and
-// large.go. They only delay a message or drop a repeated one, as a network may do at any time, so none of them
-// matters for safety.
+// The plain path is the call of AppendMessage near the end of replica.send. Three of the other branches are needed:
+// a follower that is behind the log on disk gets a snapshot (catchup.go), a node whose leader could not
+// commit stays out of elections for a while (impeded.go), and votes wait for the leader's lease to expire (lease.go).
+// The rest are optimisations: heartbeats.go, spare.go and large.go. They only delay a message or drop a repeated
+// one, as a network may do at any time, so none of them matters for safety.
 
 // send encodes a message to another replica, or requests that a snapshot be sent.
 func (r *replica) send(m *raftpb.Message, fx *Effects) {
-	if r.halted || r.abstains(m) || r.delayAck(m) {
+	if r.halted || r.abstains(m) || r.delayAck(m) || r.delayVote(m) {
 		return
 	}
+	r.observeTransfer(m)
 	r.annotate(m)
 	if m.GetType() == raftpb.MsgApp && r.c.History != nil && r.acceptedIn[m.GetTo()] != m.GetTerm() {
 		m.Context = r.c.History.Summary() // see halt.go
@@ -206,6 +207,7 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 	if kind := m.Raft.GetType(); h.abstains && (kind == raftpb.MsgPreVote || kind == raftpb.MsgPreVoteResp) {
 		return
 	}
+	r.observeTransfer(m.Raft)
 	r.large.acknowledge(m.Raft)
 	r.spare.recordAck(m.Raft, r.term, r.conf.Voters)
 	r.markDirty()

@@ -2,12 +2,14 @@ package optimistic
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -45,7 +47,7 @@ func (c *partitionCommitter) beginJob(j *job) error {
 	if j.slot == request.NoSlot {
 		j.sessionPartition = c.partition
 	}
-	if err := c.takeSnapshotForReader(j, c.confirmCopies); err != nil {
+	if err := c.takeSnapshotForReader(j, func() error { return c.confirmCopies(wire.Linearizable) }); err != nil {
 		return err
 	}
 	c.sample.Begin(true)
@@ -118,7 +120,7 @@ func (c *partitionCommitter) writeEntry() error {
 
 // confirmReads ends jobs that need no log entry.
 func (c *partitionCommitter) confirmReads() error {
-	err := c.confirmWithoutEntry(c.confirmCopies)
+	err := c.confirmWithoutEntry(func() error { return c.confirmCopies(c.confirmLevel()) })
 	if err == nil && slices.ContainsFunc(c.jobs, c.wasSplit) {
 		return dataset.ErrReadBarrierExpired
 	}
@@ -127,10 +129,10 @@ func (c *partitionCommitter) confirmReads() error {
 
 // confirmCopies checks that the used keys still have the versions of their copies, at a moment at which this
 // node leads their partition.
-func (c *partitionCommitter) confirmCopies() (err error) {
+func (c *partitionCommitter) confirmCopies(level wire.Consistency) (err error) {
 	var grant partition.ReadGrant
 	if c.partition != nil && (len(c.used) > 0 || c.ws.mustConfirm) {
-		grant, err = c.runner.AwaitReadBarrier(c.partition)
+		grant, err = partition.AwaitGrant(context.Background(), c.runner.Leadership, c.partition, level, 0)
 		if err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ import (
 // A barrier proves that the replica has all writes that were acknowledged before the barrier was requested. That
 // is enough for every read that had arrived by then, however late it looks at its keys. So the reads of one input
 // (request.ClientState.Input) share one barrier for each partition. If it fails, they all fail. Each read still
-// checks the locks of transactions, the slots and the lease by itself.
+// checks the locks of transactions, the slots and the replica by itself.
 //
 // On the plain path, a read that must wait for its barrier is deferred (pending.go). SHORTCUT: a RESP
 // command instead stays in the input of its connection, with the commands behind it (AwaitBarriers).
@@ -124,9 +124,8 @@ func (p *readBarrier) readTime(now int64) int64 {
 	return now
 }
 
-// endRead returns an error if the values that were read behind a barrier must not be sent: the lease has ended, a
-// snapshot has replaced the data, or a split has moved keys. slots is the table by which the partition was
-// chosen.
+// endRead returns an error if the values that were read behind a barrier must not be sent: a snapshot has
+// replaced the data, or a split has moved keys. slots is the table by which the partition was chosen.
 func (p *readBarrier) endRead(slots *ring.Table) error {
 	data := p.reader.service
 	if p.err != nil {

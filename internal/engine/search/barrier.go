@@ -39,14 +39,17 @@ func (w readWaiter) Done()            { w <- nil }
 func (w readWaiter) Failed(err error) { w <- err }
 
 // passBarrier waits for a linearizable read of some local replicas, which may be followers, and then for the
-// transactions that they have prepared. The error is errRetry.
-func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, of []position) (*barrier, error) {
+// transactions that they have prepared. With useLease, a leader may rely on its lease. The error is errRetry.
+func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, of []position, useLease bool) (*barrier, error) {
+	level := wire.Linearizable
+	if useLease {
+		level = wire.Lease
+	}
 	done := make(readWaiter, len(of))
 	grants := make([]partition.ReadGrant, len(of))
 	for i, at := range of {
 		var err error
-		grants[i], err = s.data.Leadership.BeginRead(
-			s.data.Partitions[at.partition], wire.Linearizable, wire.AtFollower, done)
+		grants[i], err = s.data.Leadership.BeginRead(s.data.Partitions[at.partition], level, wire.AtFollower, done)
 		if err != nil {
 			return nil, errRetry
 		}

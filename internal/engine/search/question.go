@@ -39,6 +39,7 @@ type question struct {
 	documents  []string   // the keys of a cursor's page
 	pause      uint64     // the owner of the coordinator's pause; 0: there is none
 	partitions int        // how many the cluster has, which identifies the table of slots
+	useLease   bool       // the client's consistency level allows a leader to rely on its lease
 	noted      []position // the partitions to search, with the highest mark that each may have
 }
 
@@ -81,7 +82,7 @@ func (r *round) start(slots *ring.Table) (err error) {
 		}
 		r.Slots = func(slot int) bool { return included[slots.OfSlot(uint16(slot))] }
 	}
-	r.barrier, err = r.passBarrier(r.ctx, slots, r.noted)
+	r.barrier, err = r.passBarrier(r.ctx, slots, r.noted, r.useLease)
 	return err
 }
 

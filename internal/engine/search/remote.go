@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
@@ -34,11 +35,18 @@ const (
 	outcomeRefusal         // the body has the code and text of an error for the client
 )
 
+// leaseFlag is added to the action of an encoded question for question.useLease, since cluster version 4.
+const leaseFlag = 1 << 6
+
 // send puts the question for some partitions to another node.
 func (r *round) send(to share) *exchange.Call {
 	deadline, _ := r.ctx.Deadline()
 	timeout := max(time.Until(deadline)*9/10, 0) // leaves time for an error to come back
-	var out exchange.Writer = varint.Append(nil, r.lastID.Add(1), uint64(timeout), uint64(r.action), uint64(r.database))
+	code := uint64(r.action)
+	if r.useLease && r.data.ClusterVersion.Current() >= clusterversion.V4 {
+		code |= leaseFlag
+	}
+	var out exchange.Writer = varint.Append(nil, r.lastID.Add(1), uint64(timeout), code, uint64(r.database))
 	out = r.definition.Append(out)
 	out.Int(int(r.kind))
 	out = varint.AppendStrings(out, r.args)
@@ -59,8 +67,13 @@ func (r *round) send(to share) *exchange.Call {
 }
 
 func decodeQuestion(in *exchange.Reader) question {
+	code := in.Number()
+	if code&^leaseFlag > uint64(actionPage) {
+		in.Fail()
+	}
 	q := question{
-		action:     action(in.AtMost(uint64(actionPage))),
+		action:     action(code &^ leaseFlag),
+		useLease:   code&leaseFlag != 0,
 		database:   int(in.AtMost(database.Count - 1)),
 		definition: &definitions.Index{Name: string(in.Bytes()), Args: in.Strings()},
 		kind:       rows.Command(in.AtMost(uint64(rows.TagValues))),
@@ -275,7 +288,7 @@ func (s *Service) serveDefinitions(*exchange.Reader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, defaultTimeout)
 	defer cancel()
 	slots := s.data.Slots.Load()
-	if _, err := s.passBarrier(ctx, slots, []position{{partition: partitionOfDefinitions(slots)}}); err != nil {
+	if _, err := s.passBarrier(ctx, slots, []position{{partition: partitionOfDefinitions(slots)}}, false); err != nil {
 		return nil, err
 	}
 	var out exchange.Writer

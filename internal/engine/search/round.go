@@ -59,7 +59,8 @@ func (s *Service) newSearch(r *request.Request, client request.Client, a action)
 	cmd := &r.Commands[0]
 	q := question{
 		action: a, database: r.Database, kind: kindOf(cmd.Spec),
-		args: resp.Words(cmd.Args[2:]),
+		args:     resp.Words(cmd.Args[2:]),
+		useLease: a != actionKeys && s.data.LeaderLevel(r) == wire.Lease, // the keys are listed to delete them
 	}
 	return &search{Service: s, question: q, command: r, client: client, started: time.Now()}
 }

@@ -64,9 +64,6 @@ func (m *machine) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	m.p.raft.SetApplied(index)
 }
 
-// Lease sets the time until which reads on the leader need no ReadIndex round.
-func (m *machine) Lease(until int64) { m.p.raft.SetLease(until) }
-
 // Refusal returns the error for the client.
 func (m *machine) Refusal(err error) error {
 	if errors.Is(err, raftgroup.ErrUnknown) {

@@ -58,9 +58,6 @@ var ErrUnknownOutcome = errors.New("the leader has changed or stalled, and the w
 // ErrNotHere refuses a read of a partition if this node has no readable replica of it and knows no leader.
 var ErrNotHere = errors.New("this node has no readable replica of the partition")
 
-// ErrLeaseEnded is the error of a read whose lease ended before the value could be returned.
-var ErrLeaseEnded = errors.New("leadership could not be confirmed in time; try again")
-
 // ErrCheckFailed means that a write to several partitions was not executed, because a check in it failed.
 var ErrCheckFailed = errors.New("a key has changed")
 

@@ -38,16 +38,14 @@ type ReadGrant struct {
 	// Level is the actual consistency of the read, at least the requested one. It is for receipts.
 	Level wire.Consistency
 	// With Wait, mark is the index that must be applied; 0 means that a ReadIndex round is needed.
-	// Otherwise it is for EndRead: the term for a lease, and the number of replacements of the data
-	// for other levels.
-	mark  uint64
-	lease bool // with Wait: the round should also start a lease
+	// Otherwise it is for EndRead: the number of times that the replica's data has been replaced.
+	mark uint64
 }
 
 // BeginRead checks whether p may be read at a consistency level. arg depends on the level. For SessionReads
 // it is the lowest index that must have been applied. For Bounded it is the maximum age in ms. For
-// Linearizable it may be wire.AtFollower. BeginRead keeps w only if the result has Wait set; then Recheck is
-// not needed.
+// Linearizable and Lease it may be wire.AtFollower. BeginRead keeps w only if the result has Wait set; then
+// Recheck is not needed.
 //
 // If w is nil, the read is not counted. Only level Local allows that.
 //
@@ -94,7 +92,7 @@ func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	case answer == readNow:
 	case g.AtFollower:
 		r.readAtFollower(p, w)
-	case !r.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: g.mark, Lease: g.lease, Waiter: w}):
+	case !r.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: g.mark, Waiter: w}):
 		return ReadGrant{}, wal.ErrClosed
 	}
 	return g, nil
@@ -110,14 +108,10 @@ func (r *Reader) leaderOr(p *Partition, otherwise error) error {
 // EndRead checks a read with Recheck. If it returns an error, the caller must discard the value and return
 // the error to the client.
 func (r *Reader) EndRead(p *Partition, g ReadGrant) error {
-	answer := p.raft.End(g)
-	if answer == readNow {
+	if p.raft.End(g) {
 		return nil
 	}
 	p.reads.revoked.Add(1)
-	if answer == readNotLeader {
-		return r.leaderOr(p, ErrLeaseEnded)
-	}
 	return r.leaderOr(p, ErrNotHere)
 }
 
@@ -188,7 +182,7 @@ func (p *Partition) MarkRead() ReadMark {
 // ConfirmedSince reports whether this node leads p, and has completed a read round that began after mark. That
 // round is a valid read barrier for any request that had arrived at mark.
 func (p *Partition) ConfirmedSince(mark ReadMark) bool {
-	return p.raft.Leads() && p.raft.shared.FreshAt.Load() > int64(mark)
+	return p.raft.Leads() && p.raft.shared.FreshAt.Monotonic() > int64(mark)
 }
 
 // LedForMs returns how long this node has led p's Raft group without interruption, or 0 if it does not lead.

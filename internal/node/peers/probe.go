@@ -96,7 +96,7 @@ func (p *prober) probe(group uint32) bool {
 		frame = le.AppendUint64(frame, uint64(startedAt))
 		return p.Network.SendUrgent(leader, frame)
 	}
-	return p.Loop.Host().Read(group, onSuccess(func() { p.recordProof(startedAt) }), false)
+	return p.Loop.Host().Read(group, onSuccess(func() { p.recordProof(startedAt) }))
 }
 
 // receiveProbe answers a probe if a majority confirms that this node leads the group.

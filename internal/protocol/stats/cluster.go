@@ -152,7 +152,7 @@ type Reads struct {
 	LeaseHits  uint64            `json:"lease_hits_total"`
 	Waited     uint64            `json:"waited_total" metric:"reads_waited_total" help:"Reads that had to wait for a ReadIndex round or for a log entry."`
 	AtFollower uint64            `json:"at_follower_total" metric:"reads_at_follower_total" help:"Linearizable reads that this node has answered as a follower. Consecutive reads of a pipeline count once."`
-	Withdrawn  uint64            `json:"withdrawn_total" metric:"reads_withdrawn_total" help:"Reads whose lease ended before the value could be returned."`
+	Withdrawn  uint64            `json:"withdrawn_total" metric:"reads_withdrawn_total" help:"Reads that were discarded because the replica was replaced or removed while they ran."`
 }
 
 // Transfers counts snapshots between nodes.

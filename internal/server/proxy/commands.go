@@ -164,6 +164,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 			f.clientReply.Script = s.Digest()
 		}
 	}
+	setLeaderLevel(&p.req, r.Level) // in case it only reads
 	f.encodeProgram()
 	isScript := r.Form == request.Single
 	f.streamable = isScript || (!r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob))
@@ -313,7 +314,10 @@ func (f *forwardedRequest) track(r *request.Request) {
 // a follower could return an old value after the leader's invalidation has arrived.
 func levelOf(r *request.Request) wire.Consistency {
 	mayUseFollower := r.Level != wire.ConsistencyDefault && r.Level != wire.Lease
-	if r.AtLeader || (r.Tracker != nil && mayUseFollower) {
+	if r.AtLeader {
+		return min(r.Level, wire.Lease)
+	}
+	if r.Tracker != nil && mayUseFollower {
 		return wire.Linearizable
 	}
 	return r.Level
@@ -330,6 +334,13 @@ func setConsistency(r *request.Request, req *wire.Request) {
 		req.Consistency = level
 		req.ConsistencyArg = r.LevelArg
 	}
+}
+
+// setLeaderLevel adds a client's consistency level to a request that only the leader may execute. The levels that
+// would allow a follower become wire.Lease.
+func setLeaderLevel(req *wire.Request, level wire.Consistency) {
+	req.Flags |= wire.FlagConsistency
+	req.Consistency = min(level, wire.Lease)
 }
 
 // requireSessionIndex adds the index that a read at the level SessionReads must include. If the connection has

@@ -46,6 +46,7 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 			return c.cluster.connected().Flush(ctx, db)
 		})
 	default:
+		level := r.Level
 		c.inBackground(r, 0, func(ctx context.Context, w *resp.Writer) error {
 			lister := &request.Lister{
 				Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
@@ -53,7 +54,7 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 				ClusterVersion: c.cluster.Version().Current(),
 				PageMayGrow:    func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 			}
-			lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister}
+			lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister, level: level}
 			return lister.Execute(w, request.Command{Spec: spec, Args: args})
 		})
 	}
@@ -109,6 +110,7 @@ type clusterKeys struct {
 	ctx     context.Context
 	cluster *Cluster
 	lister  *request.Lister
+	level   wire.Consistency
 	err     error
 }
 
@@ -120,6 +122,7 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 	p := partitionRequest{partition: request.CursorPartition(cursor)}
 	p.req.Op = wire.OpScan
 	p.req.OpFlags = wire.ScanKeysOnly | wire.ScanOneDatabase
+	setLeaderLevel(&p.req, k.level)
 	var entry store.Entry
 	if t := k.lister.Commands.TypeNamed(k.lister.Args.Type); t != nil {
 		p.req.OpFlags |= wire.ScanOfKind(t.Kind)
