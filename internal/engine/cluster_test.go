@@ -170,8 +170,9 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 	}
 }
 
-func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
+func TestLease_ValueOfAReplacedReplicaIsNotShown(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
+	p.Change(func() { p.HasLease = true })
 	c := h.Connect()
 	n := h.ConnectNative()
 	c.Try("SET k secret")

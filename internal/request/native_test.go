@@ -48,3 +48,19 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 		t.Error("the copy of a command has kept the earlier query")
 	}
 }
+
+// A router of release 0.3.0 sends these requests without its client's level.
+func TestSetFrame_MakesProgramsAndRouterScansLinearizableUnlessTheyHaveALevel(t *testing.T) {
+	script := wire.Request{Op: wire.OpCommand}
+	scan := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase}
+	for _, frame := range []wire.Request{script, scan} {
+		var without, with Request
+		without.SetFrame(&frame)
+		frame.Flags = wire.FlagConsistency
+		with.SetFrame(&frame)
+		if without.Level != wire.Linearizable || with.Level != wire.ConsistencyDefault {
+			t.Errorf("%v has level %v without FlagConsistency and %v with it, want linearizable and default",
+				frame.Op, without.Level.Name(), with.Level.Name())
+		}
+	}
+}

@@ -35,10 +35,12 @@ var papers = []Paper{
 			"For a **session** read the client says how far it has seen: " +
 				"each answer carries a position in the log, and the next request names it. " +
 				"A node that has not come as far does not answer. " +
-				"For a **linearizable** read that is not enough, since somebody else may have changed " +
-				"the value. The leader answers those, after it has made sure that it still leads.",
+				"For the latest value that is not enough, since somebody else may have changed it. " +
+				"The leader answers those reads, after it has made sure that it still leads. " +
+				"For a **linearizable** read, it asks a majority. For a **lease** read, which is the default, " +
+				"it relies on a majority's promise from the last 0.2 seconds.",
 		},
-		Mutants: []string{"lease-checked-first"},
+		Mutants: []string{"lease-ignores-commit"},
 		Puzzles: []string{
 			"A page shows how many people have read it. " +
 				"Which level would you choose? Which one for the balance of an account?",
@@ -68,7 +70,7 @@ var papers = []Paper{
 			"A **lease** saves the question. Each “yes” is also a promise not to vote for anybody " +
 				"else for a while. As long as that lasts, nobody else can lead, " +
 				"and the leader answers immediately. The price is an assumption: " +
-				"that clocks run about equally fast. VegaDB allows for a difference of ten percent.",
+				"that clocks run about equally fast. VegaDB allows for a difference of 25 percent.",
 		},
 		Mutants: []string{"local-read", "long-lease"},
 		Puzzles: []string{
@@ -111,7 +113,7 @@ var papers = []Paper{
 				"one cable, one rule in a firewall, one direction. " +
 				"Then two nodes disagree about whether a third one is alive, and both are right.",
 			"Two rules keep the cluster calm. A node asks before it starts an election, and a node that " +
-				"hears its leader refuses to help another one. The second rule is also what makes leases safe.",
+				"hears its leader refuses to help another one.",
 		},
 		Mutants: []string{"vote-after-restart"},
 		Puzzles: []string{

@@ -19,7 +19,7 @@ func partition() *Experiment {
 		Answer:   "none",
 		Corner:   "Before it answers, a leader",
 		Rows:     []string{"asks a majority", "looks at its clock (a **lease**)", "does not check"},
-		Tags:     []Tag{Product, Choice, Unsafe},
+		Tags:     []Tag{Choice, Product, Unsafe},
 		Cols:     []string{"2.4 s after the cut", "0.05 s after"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "price", FromMs: 90,
@@ -44,7 +44,7 @@ func partition() *Experiment {
 						Do:    "get",
 						Key:   "price",
 						Node:  "1",
-						Level: []history.Level{"", history.Lease, ""}[row],
+						Level: []history.Level{history.Linearizable, history.Lease, history.Linearizable}[row],
 					},
 				},
 			}
@@ -76,7 +76,7 @@ func partition() *Experiment {
 			"makes the right answer fast, if the clocks of all nodes run at about the same speed.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/reads.go", "Host.Read", "asks a majority before a read"},
-			{"internal/cluster/raftgroup/lease.go", "LeaseHolds", "decides whether the lease still counts"},
+			{"internal/cluster/raftgroup/lease.go", "SharedReadState.UseLease", "decides whether the lease still counts"},
 		},
 		Read: []Link{
 			{"What each level promises", "docs/consistency.md"},

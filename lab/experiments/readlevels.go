@@ -23,9 +23,9 @@ func readLevels() *Experiment {
 		Corner:   "The app asks for",
 		Rows: []string{
 			"“any copy”", "“at most 0.2 s old”", "“not older than what I have seen”",
-			"“the latest”, by its lease", "“the latest”",
+			"“the latest”", "“the latest”, without trusting a clock",
 		},
-		Tags: []Tag{Choice, Choice, Choice, Choice, Product},
+		Tags: []Tag{Choice, Choice, Choice, Product, Choice},
 		Cols: []string{"Ben asks", "Ana asks"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "status", FromMs: 90,
@@ -73,7 +73,7 @@ func readLevels() *Experiment {
 					"Only the leader can know it. A majority has just promised to choose no " +
 						"other leader for a moment: that is its **lease**. So it answers instantly."},
 				{"away", true, "the latest", "good", "The latest, without a question.",
-					"A lease is right as long as the nodes' clocks run about equally fast. " +
+					"A lease is right as long as the nodes' clocks keep running, at about the same speed. " +
 						"Experiment 4 is about that."},
 			}, {
 				{"away", true, "the latest", "good", "The latest.", "Only the leader can know it, and even the " +
@@ -84,7 +84,7 @@ func readLevels() *Experiment {
 		},
 		Moral: "Fresh, fast, and available during a partition: every row gives up something. " +
 			"That is why VegaDB lets each read choose. The rows are called **local**, " +
-			"**bounded**, **session**, **lease** and **linearizable**.",
+			"**bounded**, **session**, **lease** and **linearizable**. The default is **lease**.",
 		Code: []Source{{"internal/node/partition/raftstate.go", "RaftState.Begin", "decides who may answer which read"}},
 		Read: []Link{
 			{"What each level promises", "docs/consistency.md"},

@@ -35,9 +35,9 @@
 //	disk         EIO of any change; the process may end
 //	full         disks without space
 //	stalls       slow disks, and disks that hang
-//	pauses       a process stands still for up to 3 s
+//	pauses       a process stands still for up to 3 s, or its machine is suspended, which also stops the monotonic clock
 //	long entries a replica needs up to a second for an entry (-features long-entries)
-//	clocks       up to 4 % fast or slow; wall clocks jump by up to an hour
+//	clocks       monotonic clocks are up to 10 % fast or slow, and wall clocks up to 4 %; wall clocks jump by up to an hour
 //	descriptors  a process can open no file and no socket
 //	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost
 //
@@ -94,7 +94,7 @@
 //   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.
 //   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
 //   - With fsync everysec and never: damage, and what feeds, archives and standbys do after acknowledged writes are lost.
-//   - Monotonic clocks that jump, or differ by more than leases allow.
+//   - Monotonic clocks that jump, or differ by more than leases allow, and a suspend that also stops the wall clock.
 //   - Data races, the server's epoll loop, TLS, the details of rights, and overload. Other tests have them.
 //
 // # Workloads

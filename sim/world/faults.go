@@ -93,6 +93,7 @@ var faults = []fault{
 	{kindStalls, "disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.long()) }},
 	{kindStalls, "disk slow", func(w *World, m *machine) { m.disk.slow = w.short() / 3 }},
 	{kindPauses, "pause", func(w *World, m *machine) { m.pause(w.short() * time.Duration(1+9*w.faultRand.IntN(2))) }},
+	{kindPauses, "suspend", func(w *World, m *machine) { m.suspend(w.long()) }},
 	{kindClocks, "clock jump", func(w *World, m *machine) {
 		m.clock.jumped = upTo(w.faultRand, 2*time.Hour) - time.Hour
 	}},

@@ -70,6 +70,7 @@ func (m *machine) start() {
 	if m.running != nil || m.gone {
 		return
 	}
+	m.clock.wake()
 	m.w.result.Figures.NodeStarts++
 	l := &processRun{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
 	l.standalone = m.startsStandalone()
@@ -199,6 +200,14 @@ func (m *machine) pause(d time.Duration) {
 	}
 }
 
+// suspend is a pause during which the monotonic clock stops, while the wall clock keeps running.
+func (m *machine) suspend(d time.Duration) {
+	if m.running != nil && m.clock.suspendedAt.IsZero() {
+		m.clock.suspendedAt = time.Now()
+		m.pause(d)
+	}
+}
+
 // stopGoroutines pauses the running process until resume is called.
 func (m *machine) stopGoroutines() {
 	m.running.paused = true
@@ -207,6 +216,7 @@ func (m *machine) stopGoroutines() {
 
 // resume ends a pause.
 func (m *machine) resume() {
+	m.clock.wake()
 	if m.running != nil {
 		m.running.paused = false
 		m.running.goroutines.Resume()

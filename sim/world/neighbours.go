@@ -48,7 +48,7 @@ func (w *World) startNeighbours(ctx context.Context) {
 }
 
 // depose lets another node become leader before the old one hears of it: by a network partition, or
-// by a leader transfer with late messages.
+// by a leader transfer with late messages. Half of the isolated leaders are also suspended during the election.
 func (n *neighbours) depose(old *machine) {
 	w := n.w
 	transfers := n.rng.IntN(2) == 0
@@ -64,6 +64,8 @@ func (n *neighbours) depose(old *machine) {
 	}
 	if transfers {
 		_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminTransfer, Node: w.other(old).id, Partition: new(0)})
+	} else if n.rng.IntN(2) == 0 {
+		old.suspend(time.Second + 2*w.short())
 	}
 }
 

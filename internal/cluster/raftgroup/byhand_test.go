@@ -24,7 +24,6 @@ type byHand struct {
 	install *Install
 
 	applied []string
-	lease   int64
 	conf    *Configuration
 	slow    bool // records do not become durable
 }
@@ -36,11 +35,6 @@ func (b *byHand) Apply(index, term uint64, e []byte, _ Waiter) error {
 func (b *byHand) Advance(_, _ uint64, conf *Configuration) {
 	if conf != nil {
 		b.conf = conf
-	}
-}
-func (b *byHand) Lease(until int64) {
-	if until == 0 || until > b.lease {
-		b.lease = until
 	}
 }
 func (b *byHand) Refusal(err error) error { return err }
@@ -59,6 +53,7 @@ func voters(n int) *Configuration {
 func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byHand {
 	b := &byHand{t: t, now: 10_000}
 	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, b.now)
+	b.h.o.Leases = WithLeases
 	c := RaftConfig{
 		Group: testGroup, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: conf, Machine: b,
 		Applied: 1, AppliedTerm: 1,

@@ -67,3 +67,17 @@ var (
 	RecordType       = recordType
 	Voters           = voters
 )
+
+// WithLeases is an Options.Leases that always allows them.
+func WithLeases() bool { return true }
+
+// SharedReads returns what a group's replica shares with its readers.
+func (h *Host) SharedReads(group uint32) *SharedReadState { return h.replicas[group].c.Reads }
+
+// LeaseEnd returns when a group's lease ends, or 0. Unlike UseLease, it does not cause a renewal.
+func (h *Host) LeaseEnd(group uint32) int64 {
+	if r := h.replicas[group]; r != nil && r.c.Reads.leaseStart.Monotonic() != 0 {
+		return r.c.Reads.leaseStart.Monotonic() + leaseMs
+	}
+	return 0
+}

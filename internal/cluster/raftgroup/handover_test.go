@@ -10,7 +10,7 @@ import (
 
 // handedOver is a leader that has handed over to replica 2, which stands for election, with
 // a read and a proposal under way.
-func handedOver(t *testing.T, transfer, lease bool) (b *byHand, term uint64, read, write *told) {
+func handedOver(t *testing.T, transfer bool) (b *byHand, term uint64, read, write *told) {
 	t.Helper()
 	b = newByHand(t, voters(3), nil)
 	b.pass(1000)
@@ -18,7 +18,7 @@ func handedOver(t *testing.T, transfer, lease bool) (b *byHand, term uint64, rea
 	b.ack()
 	read = new(told)
 	write = new(told)
-	b.h.Read(testGroup, read, lease)
+	b.h.Read(testGroup, read)
 	b.work()
 	if transfer {
 		b.h.Transfer(testGroup, 2)
@@ -38,58 +38,51 @@ func handedOver(t *testing.T, transfer, lease bool) (b *byHand, term uint64, rea
 }
 
 func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) {
-	for _, lease := range []bool{false, true} {
-		b, term, read, write := handedOver(t, true, lease)
-		late := new(told)
-		if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "late"), Waiter: late}) {
-			t.Error("a proposal is refused while nobody is known to lead")
-		}
-		b.work()
-		if read.err != nil || write.err != nil || late.err != nil {
-			t.Fatalf("refused before the next leader is known: read %v, writes %v and %v", read.err, write.err, late.err)
-		}
+	b, term, read, write := handedOver(t, true)
+	late := new(told)
+	if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "late"), Waiter: late}) {
+		t.Error("a proposal is refused while nobody is known to lead")
+	}
+	b.work()
+	if read.err != nil || write.err != nil || late.err != nil {
+		t.Fatalf("refused before the next leader is known: read %v, writes %v and %v", read.err, write.err, late.err)
+	}
 
-		b.out = nil
-		b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
-		b.work()
-		b.h.Redirect(testGroup)
-		if !errors.Is(write.err, ErrNotLeader) || !errors.Is(late.err, ErrNotLeader) {
-			t.Errorf("the writes are not sent on at once: %v and %v", write.err, late.err)
-		}
-		if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "later")}) {
-			t.Error("a proposal is taken although another replica leads")
-		}
-		asked := b.sent(raftpb.MsgReadIndex)
-		if len(asked) != 1 || asked[0].GetTo() != 2 {
-			t.Fatalf("the next leader is not asked for leave to read: %v", asked)
-		}
-		answer := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
-		answer.Index = proto.Uint64(b.status().Applied)
-		answer.Entries = asked[0].GetEntries()
-		b.hear(answer)
-		b.work()
-		if !read.done || read.err != nil || b.lease != 0 {
-			t.Errorf("the read: done %v, err %v, lease until %d", read.done, read.err, b.lease)
-		}
+	b.out = nil
+	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
+	b.work()
+	b.h.Redirect(testGroup)
+	if !errors.Is(write.err, ErrNotLeader) || !errors.Is(late.err, ErrNotLeader) {
+		t.Errorf("the writes are not sent on at once: %v and %v", write.err, late.err)
+	}
+	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "later")}) {
+		t.Error("a proposal is taken although another replica leads")
+	}
+	asked := b.sent(raftpb.MsgReadIndex)
+	if len(asked) != 1 || asked[0].GetTo() != 2 {
+		t.Fatalf("the next leader is not asked for leave to read: %v", asked)
+	}
+	answer := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
+	answer.Index = proto.Uint64(b.status().Applied)
+	answer.Entries = asked[0].GetEntries()
+	b.hear(answer)
+	b.work()
+	if !read.done || read.err != nil || b.hasLease() {
+		t.Errorf("the read: done %v, err %v, lease %v", read.done, read.err, b.hasLease())
 	}
 }
 
 func TestHandOver_ReadThatWaitsForTheNextLeaderDoesNotWaitForEver(t *testing.T) {
-	for _, lease := range []bool{false, true} {
-		b, _, read, _ := handedOver(t, true, lease)
-		b.pass(700)
-		if read.err == nil {
-			t.Error("a read still waits an election time-out after it came")
-		}
+	b, _, read, _ := handedOver(t, true)
+	b.pass(700)
+	if read.err == nil {
+		t.Error("a read still waits an election time-out after it came")
 	}
 }
 
 func TestHandOver_LeadershipLostWithoutATransferFailsReadsImmediately(t *testing.T) {
-	for _, lease := range []bool{false, true} {
-		b, _, read, _ := handedOver(t, false, lease)
-		if !errors.Is(read.err, ErrNotLeader) {
-			t.Errorf("the read: done %v, err %v", read.done, read.err)
-		}
-		_ = b
+	_, _, read, _ := handedOver(t, false)
+	if !errors.Is(read.err, ErrNotLeader) {
+		t.Errorf("the read: done %v, err %v", read.done, read.err)
 	}
 }

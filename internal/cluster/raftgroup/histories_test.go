@@ -248,7 +248,7 @@ func (h *randomHistory) load() {
 		case 0:
 			w.witness.read(n)
 		case 1:
-			w.witness.readUnderLease(n, int64(w.rng.IntN(4))*stepMs)
+			w.witness.readUnderLease(n)
 		default:
 			w.witness.put(n, fmt.Sprint("key", w.rng.IntN(5)), w.rng.IntN(40))
 		}

@@ -7,73 +7,197 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Fault 27: the target of a leader transfer gets votes regardless of any lease,
-// and may be told late.
-func TestLease_NoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver(t *testing.T) {
+// advance lets time pass without a tick.
+func (b *byHand) advance(ms int64) {
+	b.now += ms
+	b.h.Now(b.now)
+	b.work()
+}
+
+func (b *byHand) hasLease() bool { return b.r.c.Reads.UseLease(Instant{Monotonic: b.now}) }
+
+// startRound starts a read round, and returns the question for replica 2.
+func (b *byHand) startRound() sentRound {
+	b.rounds = nil
+	b.read()
+	return b.asked()[0]
+}
+
+// leaseHolder returns a leader that has just taken a lease.
+func leaseHolder(t *testing.T) *byHand {
+	t.Helper()
+	b := leaderOf(t, voters(3))
+	if b.yes(b.startRound()); !b.hasLease() {
+		t.Fatal("a confirmed round gave no lease")
+	}
+	return b
+}
+
+// promiser returns a follower that has just confirmed its leader, replica 2, in term 2.
+func promiser(t *testing.T) *byHand {
 	b := newByHand(t, voters(3), nil)
-	b.lead()
-	b.ack()
-	read := func() {
-		var w told
-		b.h.Read(testGroup, &w, true)
+	b.advance(1000)
+	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+	b.work()
+	b.hearRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
+	return b
+}
+
+// campaign makes the replica a candidate, as if its election timeout had passed.
+func (b *byHand) campaign() {
+	_ = b.r.rn.Campaign()
+	b.r.markDirty()
+	b.work()
+	b.hear(newMessage(raftpb.MsgPreVoteResp, 3, b.r.term+1))
+	b.work()
+}
+
+// requestVote delivers a vote request of replica 3 for term 3.
+func (b *byHand) requestVote(context string) {
+	m := newMessage(raftpb.MsgVote, 3, 3)
+	m.Index = proto.Uint64(9)
+	m.LogTerm = proto.Uint64(2)
+	m.Context = []byte(context)
+	b.hear(m)
+	b.work()
+}
+
+// msUntilSent returns how long it takes until the replica sends a message of this kind.
+func (b *byHand) msUntilSent(kind raftpb.MessageType) (ms int64) {
+	for ; len(b.sent(kind)) == 0; ms++ {
+		if ms > 1000 {
+			b.t.Fatalf("the replica never sent a %v", kind)
+		}
+		b.advance(1)
+		b.r.tickLease()
 		b.work()
-		b.beat()
-		if !w.done {
-			t.Fatalf("the read is not confirmed: %+v", w)
+	}
+	return ms
+}
+
+// Raft alone may vote at any time, because a follower can forget its leader right after it has confirmed it.
+func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
+	var lease int64
+	for leader := leaseHolder(t); leader.hasLease(); lease++ {
+		leader.advance(1)
+	}
+	atLeast := lease * 125 / 100 // the voter's clock may be this much faster
+
+	voter := promiser(t)
+	_ = voter.r.rn.ForgetLeader()
+	voter.requestVote("")
+	candidate := promiser(t)
+	candidate.campaign()
+	restarted := newByHand(t, voters(3), nil)
+	restarted.campaign()
+	for name, delay := range map[string]int64{
+		"vote":                         voter.msUntilSent(raftpb.MsgVoteResp),
+		"vote request":                 candidate.msUntilSent(raftpb.MsgVote),
+		"vote request after a restart": restarted.msUntilSent(raftpb.MsgVote),
+	} {
+		if delay < atLeast || delay > voter.h.electionMs()/2 {
+			t.Errorf("the %s was delayed by %d ms, want between %d ms and half an election timeout", name, delay, atLeast)
 		}
 	}
-	read()
-	if b.lease <= b.now {
-		t.Fatal("no lease")
+}
+
+func TestLease_PromiseDoesNotDelayATransfer(t *testing.T) {
+	successor := promiser(t)
+	successor.hear(newMessage(raftpb.MsgTimeoutNow, 2, 2))
+	successor.hearRound(2, 2, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
+	if ms := successor.msUntilSent(raftpb.MsgVote); ms != 0 {
+		t.Errorf("the successor's vote request was delayed by %d ms, want 0", ms)
 	}
+	voter := promiser(t)
+	voter.requestVote(transferContext)
+	if ms := voter.msUntilSent(raftpb.MsgVoteResp); ms != 0 {
+		t.Errorf("the vote for the successor was delayed by %d ms, want 0", ms)
+	}
+}
+
+func TestLease_IsLostWhenAnotherLeaderBecomesPossible(t *testing.T) {
+	for name, event := range map[string]func(*byHand){
+		"the leader enters a later term": func(b *byHand) { b.r.enterTerm(b.r.term + 1) },
+		"the leader starts a transfer":   func(b *byHand) { b.h.Transfer(testGroup, 2) },
+		"the members change":             func(b *byHand) { _ = b.h.Reconfigure(testGroup, Change{Demote: []uint64{2}}) },
+	} {
+		b := leaseHolder(t)
+		unanswered := b.startRound()
+		event(b)
+		if b.work(); b.hasLease() {
+			t.Errorf("%s, but the lease remains", name)
+		}
+		if b.yes(unanswered); b.hasLease() {
+			t.Errorf("%s, but a late answer gives a new lease", name)
+		}
+	}
+}
+
+// Fault 27: the target of a leader transfer gets votes regardless of any lease, and may be told late.
+func TestLease_IsNotTakenAgainAfterAFailedTransfer(t *testing.T) {
+	b := leaseHolder(t)
 	b.h.Transfer(testGroup, 2)
-	if b.lease != 0 {
-		t.Error("the lease is kept while leadership is handed over")
-	}
-	for range 30 { // it is not taken up, and the leader goes on
+	for range 30 {
 		b.beat()
 		b.pass(50)
 	}
 	if s := b.status(); !s.Leads || s.Transferring {
 		t.Fatalf("Status() = %+v, want a leader without a transfer", s)
 	}
-	if read(); b.lease != 0 {
-		t.Error("a lease is taken although the other may still be told to stand for election")
+	w := b.read()
+	b.pass(50)
+	asked := b.asked()
+	if b.yes(asked[len(asked)-1]); !w.done || b.hasLease() {
+		t.Errorf("read confirmed: %v, lease: %v; want a confirmed read without a lease", w.done, b.hasLease())
 	}
 }
 
-// A lease ends before any voter that has confirmed it gives its vote to another, even one
-// that makes up for a pause just then, and whatever the speeds of the clocks.
-func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
-	for phase := int64(1); phase <= 50; phase++ {
-		b := newByHand(t, voters(3), nil)
-		b.pass(1000) // it has not just started
-		began := b.now
-		b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
-		for range MaxTicks {
-			b.h.Tick()
+func TestLease_CountsFromTheQuestionOnBothClocks(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		elapsed Instant // between the question and the answer
+		want    bool
+	}{
+		{"a slow answer", Instant{leaseMs - 1, leaseMs - 1}, true},
+		{"an answer that is too slow", Instant{leaseMs, leaseMs}, false},
+		{"a wall clock that stands still", Instant{leaseMs, 0}, false},
+		{"a suspended machine", Instant{1, 2000}, false},
+		{"a wall clock that is set back", Instant{1, -2000}, false},
+	} {
+		b := leaderOf(t, voters(3))
+		q := b.startRound()
+		now := Instant{b.now + c.elapsed.Monotonic, c.elapsed.Wall}
+		b.h.SetClocks(now)
+		b.yes(q)
+		if got := b.r.c.Reads.UseLease(now); got != c.want {
+			t.Errorf("after %s, UseLease() = %v, want %v", c.name, got, c.want)
 		}
-		b.work()
-		for tick := began + phase; ; tick += 50 {
-			b.out = nil
-			b.now = tick
-			b.h.Now(tick)
-			b.h.Tick()
-			b.work()
-			ask := newMessage(raftpb.MsgPreVote, 3, 3)
-			ask.Index = proto.Uint64(9)
-			ask.LogTerm = proto.Uint64(9)
-			b.hear(ask)
-			b.work()
-			if votes := b.sent(raftpb.MsgPreVoteResp); len(votes) > 0 && !votes[0].GetReject() {
-				if slowest := b.h.leaseMs() * 10 / 9; tick-began < slowest {
-					t.Errorf("a vote after %d ms, leases last up to %d", tick-began, slowest)
-				}
-				break
+	}
+}
+
+func TestLease_IsNotTakenBeforeAllNodesKeepPromises(t *testing.T) {
+	b := leaderOf(t, voters(3))
+	b.h.o.Leases = func() bool { return false }
+	if b.yes(b.startRound()); b.hasLease() {
+		t.Error("the leader took a lease although Options.Leases returned false")
+	}
+}
+
+func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
+	b := leaseHolder(t)
+	lastRead := b.now
+	for b.now < lastRead+2*renewForMs {
+		b.beat()
+		b.pass(50)
+		for _, q := range b.asked() {
+			if q.to == 3 { // one follower is enough
+				b.yes(q)
 			}
-			if tick > began+5000 {
-				t.Fatal("no vote at all")
-			}
+		}
+		holds := b.h.LeaseEnd(testGroup) > b.now
+		idleMs := b.now - lastRead
+		if (idleMs <= renewForMs && !holds) || (idleMs > renewForMs+2*leaseMs && holds) {
+			t.Fatalf("%d ms after the last read, the leader holds a lease: %v", idleMs, holds)
 		}
 	}
 }
@@ -100,8 +224,8 @@ func TestLease_ReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
 	}
 }
 
-// A response of a higher term would have a follower forget its leader, and with that that
-// the leader's lease may still run.
+// A response of a higher term would have a follower forget its leader, and so support other candidates
+// too early.
 func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
@@ -133,7 +257,7 @@ func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) 
 		b.h.Persisted(b.h.batch)
 	}
 	var w told
-	b.h.Read(testGroup, &w, true)
+	b.h.Read(testGroup, &w)
 	asks := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2), Entries: []*raftpb.Entry{{Data: []byte("12345678")}}}
 	b.hear(asks)
 	b.work()
@@ -151,46 +275,20 @@ func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) 
 	}
 }
 
-// What former leaders have acknowledged must be applied first.
-func TestLease_NoLeaseBeforeWhatWasCommittedIsApplied(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.lead()
-	b.ack()
-	b.slow = true // what others have on disk is committed, and not applied here yet
-	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
-	b.work()
-	b.acksOf(2, 3)
-	var w told
-	b.h.Read(testGroup, &w, true)
-	b.work()
-	b.beat()
-	if s := b.status(); s.Commit <= s.Applied {
-		t.Fatalf("committed %d, applied %d: the test does not reach it", s.Commit, s.Applied)
-	}
-	if w.done || b.lease != 0 {
-		t.Errorf("read: %v, lease: %d", w.done, b.lease)
-	}
-	b.h.Persisted(b.h.batch)
-	b.work()
-	if !w.done {
-		t.Error("not read when it is applied")
-	}
-}
-
 // A follower's round is confirmed by a message, which may come twice.
 func TestLease_ConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
 	var first, second told
-	b.h.Read(testGroup, &first, false)
+	b.h.Read(testGroup, &first)
 	b.work()
 	confirm := newMessage(raftpb.MsgReadIndexResp, 2, 2)
 	confirm.Index = proto.Uint64(1)
 	confirm.Entries = b.sent(raftpb.MsgReadIndex)[0].GetEntries()
 	b.hear(confirm)
 	b.work()
-	b.h.Read(testGroup, &second, false)
+	b.h.Read(testGroup, &second)
 	b.work()
 	b.hear(confirm)
 	b.work()
@@ -202,24 +300,5 @@ func TestLease_ConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
 	b.work()
 	if !second.done {
 		t.Error("the second is not confirmed by its own")
-	}
-}
-
-func TestLease_HoldsInItsTermAndUntilItEnds(t *testing.T) {
-	for _, c := range []struct {
-		name          string
-		until, now    int64
-		granted, term uint64
-		leads, want   bool
-	}{
-		{"as it was granted", 100, 99, 3, 3, true, true},
-		{"it has ended", 100, 100, 3, 3, true, false},
-		{"it was given up", 0, 99, 3, 3, true, false},
-		{"in another term", 100, 99, 3, 4, true, false},
-		{"without leading", 100, 99, 3, 3, false, false},
-	} {
-		if got := LeaseHolds(c.until, c.now, c.granted, c.term, c.leads); got != c.want {
-			t.Errorf("%s: LeaseHolds() = %v, want %v", c.name, got, c.want)
-		}
 	}
 }

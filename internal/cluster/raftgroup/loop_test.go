@@ -104,7 +104,6 @@ func (m *indexMachine) Apply(index, _ uint64, _ []byte, _ Waiter) error {
 	return nil
 }
 func (m *indexMachine) Advance(uint64, uint64, *Configuration) {}
-func (m *indexMachine) Lease(int64)                            {}
 func (m *indexMachine) Refusal(err error) error                { return err }
 
 type waiter struct {

@@ -254,6 +254,7 @@ func (n *node) start() {
 	n.gone = r.Gone()
 	n.host = NewHost(Options{
 		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, CatchUpBytes: 16 << 10, Classify: statemachine.Classify, Seed: w.rng.Uint64() >> 8,
+		Leases: WithLeases,
 	}, n.clock())
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()
@@ -278,7 +279,6 @@ func (n *node) add(c RaftConfig) {
 	if err != nil {
 		n.w.t.Fatalf("node %d: %v", n.index, err)
 	}
-	n.machine.lease = 0
 }
 
 // drop gives up the replica here, which its group has removed.
@@ -429,7 +429,6 @@ type machine struct {
 	n          *node
 	group      *statemachine.Group
 	table      *store.Table
-	lease      int64
 	installing bool // a snapshot is being loaded: there is nothing to be read
 }
 
@@ -522,11 +521,6 @@ func (m *machine) Advance(index, term uint64, conf *Configuration) {
 	m.n.w.witness.reached(m)
 }
 
-func (m *machine) Lease(until int64) {
-	if until == 0 || until > m.lease {
-		m.lease = until
-	}
-}
 func (m *machine) Refusal(err error) error { return err }
 
 var errEnded = errors.New("the node has ended")

@@ -126,14 +126,15 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 		b.work()
 	}
 	confirm(9, 0, 0, 0, 0, 0, 0, 0)
-	w := &told{}
-	b.h.Read(testGroup, w, true)
+	ask := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2)}
+	ask.Entries = []*raftpb.Entry{{Data: []byte("12345678")}}
+	b.hear(ask)
 	b.work()
 	confirm(2, 0, 0, 0, 0, 0, 0, 0)
-	if w.done {
+	if len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
 		t.Error("another read was confirmed")
 	}
-	if confirm(1, 0, 0, 0, 0, 0, 0, 0); !w.done {
+	if confirm(1, 0, 0, 0, 0, 0, 0, 0); len(b.sent(raftpb.MsgReadIndexResp)) == 0 {
 		t.Error("the read was not confirmed")
 	}
 }

@@ -75,7 +75,6 @@ type benchMachine struct{}
 
 func (benchMachine) Apply(uint64, uint64, []byte, Waiter) error { return nil }
 func (benchMachine) Advance(uint64, uint64, *Configuration)     {}
-func (benchMachine) Lease(int64)                                {}
 func (benchMachine) Refusal(err error) error                    { return err }
 
 func newReplicated(b *testing.B, groups int) *replicated {

@@ -62,11 +62,11 @@ func (b *byHand) yes(q sentRound) {
 	b.hearRound(q.to, q.m.Seq, true, entries...)
 }
 
-// read begins a read that needs no lease.
+// read begins a linearizable read.
 func (b *byHand) read() *told {
 	b.t.Helper()
 	w := new(told)
-	b.h.Read(testGroup, w, false)
+	b.h.Read(testGroup, w)
 	b.work()
 	return w
 }
@@ -101,9 +101,6 @@ func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 	b.yes(asked[3])
 	if !w.done || w.err != nil {
 		t.Errorf("no leave by three of five: %+v", w)
-	}
-	if b.lease != 0 {
-		t.Error("a round of the host's has begun a lease: no voter waits for the leader because of it")
 	}
 }
 
@@ -291,14 +288,14 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	r.lead = 1
 	r.appliedTerm = 1
 	var first, second, third told
-	b.h.Read(testGroup, &first, false)
-	b.h.Read(testGroup+1, &second, false)
+	b.h.Read(testGroup, &first)
+	b.h.Read(testGroup+1, &second)
 	b.work()
 	asked := b.asked()
 	if len(asked) != 2 || len(asked[0].entries()) != 2 || len(asked[1].entries()) != 2 {
 		t.Fatalf("asked: %+v", asked)
 	}
-	b.h.Read(testGroup, &third, false)
+	b.h.Read(testGroup, &third)
 	b.work()
 	if more := b.asked(); len(more) > 0 {
 		t.Error("a round before the last is answered")
@@ -361,8 +358,7 @@ func TestReadRound_ThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.
 	}
 }
 
-// Answers get lost. Reads wait for an election time-out at most, and the rounds under way
-// stay few.
+// Answers get lost. Reads wait for an election time-out at most.
 func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	beats := func() { // or it would stop to lead
@@ -373,18 +369,11 @@ func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	for range 10 {
 		reads = append(reads, b.read())
 		beats()
-		if len(b.r.reads.asked) > maxRounds {
-			t.Fatalf("%d rounds are under way", len(b.r.reads.asked))
-		}
 	}
 	asked := b.asked()
 	last := asked[len(asked)-1]
 	if b.yes(last); !reads[0].done || !reads[8].done {
 		t.Errorf("the last of %d questions is answered: %v, %v", len(asked), reads[0].done, reads[8].done)
-	}
-	for range maxRounds {
-		b.read()
-		beats()
 	}
 	w := b.read()
 	for range 14 { // others are asked for meanwhile
@@ -396,6 +385,52 @@ func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	}
 	if !errors.Is(w.err, ErrNotLeader) {
 		t.Errorf("after more than an election time-out: %+v", w)
+	}
+}
+
+func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
+	// start returns a leader whose last round has taken rttMs.
+	start := func(rttMs int64) *byHand {
+		b := leaderOf(t, voters(3))
+		b.read()
+		b.advance(rttMs)
+		b.yes(b.asked()[0])
+		b.advance(1)
+		return b
+	}
+	// roundsFor returns the number of rounds that ten consecutive reads start.
+	roundsFor := func(b *byHand) int {
+		before := b.h.rounds.newest
+		for range 10 {
+			b.read()
+		}
+		return int(b.h.rounds.newest - before)
+	}
+	if got := roundsFor(start(0)); got != 1 {
+		t.Errorf("on a fast network, ten reads started %d rounds, want 1", got)
+	}
+
+	b := start(5)
+	if got := roundsFor(b); got != maxRoundsPerMs || b.h.WakeAt() != b.now+1 {
+		t.Errorf("on a slow network, ten reads started %d rounds, and the rest wait %d ms; want %d rounds and 1 ms",
+			got, b.h.WakeAt()-b.now, maxRoundsPerMs)
+	}
+	first := b.asked()[0]
+	for range maxRounds {
+		b.advance(1)
+		roundsFor(b)
+	}
+	b.advance(1)
+	last := b.read()
+	if got := len(b.r.reads.asked); got > maxRounds {
+		t.Errorf("the group tracks %d unanswered rounds, want at most %d", got, maxRounds)
+	}
+	if b.yes(first); last.done {
+		t.Error("the answer to an earlier round confirmed a later read")
+	}
+	asked := b.asked()
+	if b.yes(asked[len(asked)-1]); !last.done {
+		t.Error("the answer to the last round did not confirm the last read")
 	}
 }
 
@@ -467,7 +502,7 @@ func BenchmarkRound(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				for g := range groups {
-					h.Read(uint32(g+1), &w, false)
+					h.Read(uint32(g+1), &w)
 				}
 				if err := h.Work(&fx); err != nil {
 					b.Fatal(err)

@@ -19,7 +19,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	var wrote, lost told
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &wrote})
 	c.run(300)
-	l.host.Read(testGroup, &readTold{}, false)
+	l.host.Read(testGroup, &readTold{})
 	c.run(300)
 	if s := l.host.Stats(); s.Applied != 1 || s.Refused+s.Unknown != 0 || s.ReadRounds != 1 || s.ReadRoundsOK != 1 || s.LogMemoryBytes == 0 || s.ApplyLag != 0 || s.ProposalsPending != 0 {
 		t.Errorf("after a write and a read %+v", s)
@@ -30,7 +30,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 
 	c.isolate(l, true)
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost"), Waiter: &lost})
-	l.host.Read(testGroup, &readTold{}, false)
+	l.host.Read(testGroup, &readTold{})
 	c.run(100)
 	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
 		t.Errorf("with a write and a read under way %+v", s)

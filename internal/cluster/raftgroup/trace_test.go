@@ -200,7 +200,7 @@ func (tr *trace) addNodes(count, learners int) {
 		// It started an election timeout ago. Before that it would give no vote.
 		n.h = NewHost(Options{
 			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, CatchUpBytes: 1 << 20,
-			Classify: statemachine.Classify,
+			Classify: statemachine.Classify, Leases: WithLeases,
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {

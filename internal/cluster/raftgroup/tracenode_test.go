@@ -19,13 +19,14 @@ import (
 // traced is a node of a trace.
 type traced struct {
 	*trace
-	id      int
-	cut     bool // it reaches no other node, and no other node reaches it
-	stalled bool // its disk makes nothing durable
-	h       *Host
-	parts   map[uint32]*tracedPart
-	fx      Effects
-	said    []string // lines about this turn
+	id       int
+	cut      bool // it reaches no other node, and no other node reaches it
+	stalled  bool // its disk makes nothing durable
+	h        *Host
+	parts    map[uint32]*tracedPart
+	fx       Effects
+	leaseEnd int64    // as last reported
+	said     []string // lines about this turn
 }
 
 // A tracedPart is a node's replica of a partition: what the committed entries change.
@@ -84,6 +85,7 @@ func (n *traced) work() {
 		n.said = nil
 		n.tellRecords()
 		n.tellChanges()
+		n.tellLease()
 		n.said = append(n.said, results...)
 		n.tell()
 		n.post()
@@ -208,7 +210,10 @@ func (n *traced) campaign() {
 }
 
 func (n *traced) read(lease bool) {
-	if c := (client{n, "the read"}); !n.host().Read(testGroup, c, lease) {
+	c := client{n, "the read"}
+	if lease && n.h.LeaseEnd(testGroup) > n.now {
+		c.Done()
+	} else if !n.host().Read(testGroup, c) {
 		c.Failed(ErrNotLeader)
 	}
 	n.work()
@@ -256,14 +261,16 @@ func (p *tracedPart) Advance(index, term uint64, conf *Configuration) {
 	}
 }
 
-func (p *tracedPart) Lease(until int64) {
+// tellLease reports a change of the node's lease.
+func (n *traced) tellLease() {
+	end := n.h.LeaseEnd(testGroup)
 	switch {
-	case until > p.lease:
-		p.n.say("has a lease for %d ms", until-p.n.now)
-	case until == 0 && p.lease > p.n.now:
-		p.n.say("gives up its lease")
+	case end > n.leaseEnd:
+		n.say("has a lease for %d ms", end-n.now)
+	case end == 0 && n.leaseEnd > n.now:
+		n.say("gives up its lease")
 	}
-	p.machine.Lease(until)
+	n.leaseEnd = end
 }
 
 func (p *tracedPart) contents() string {

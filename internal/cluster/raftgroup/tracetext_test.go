@@ -141,7 +141,7 @@ func (tr *trace) raftText(m *raftpb.Message) string {
 		return fmt.Sprintf("has the log up to %d", m.GetIndex())
 	case raftpb.MsgHeartbeat:
 		if m.Context != nil {
-			return "heartbeat for a lease"
+			return "heartbeat for a read"
 		}
 		return fmt.Sprintf("heartbeat of term %d", m.GetTerm())
 	case raftpb.MsgHeartbeatResp:

@@ -242,28 +242,23 @@ func (v *witness) read(n *node) *op {
 	o := &op{v: v, n: n, read: true, floor: v.known}
 	o.since = n.w.now
 	v.ops = append(v.ops, o)
-	lease := n.w.rng.IntN(2) == 0
 	n.calls = append(n.calls, func() {
-		if !n.host.Read(testGroup, o, lease) {
+		if !n.host.Read(testGroup, o) {
 			o.Failed(ErrNotLeader)
 		}
 	})
 	return o
 }
 
-// readUnderLease reads as package node does: the value first, and the lease after it.
-func (v *witness) readUnderLease(n *node, wait int64) {
-	m := n.machine
-	if n.replica() == 0 || !n.leads || m.lease <= n.clock()+20 {
+// readUnderLease reads immediately if the replica has a lease and has applied its commit index, as package node does.
+func (v *witness) readUnderLease(n *node) {
+	if n.replica() == 0 {
 		return
 	}
-	floor := v.known
-	index := m.group.State().Index
-	term := n.term
-	n.w.later(n, wait, func() {
-		if m.lease > n.clock() && n.term == term && n.leads {
-			v.leaseReads++
-			v.saw(n, index, floor, "a read under a lease")
-		}
-	})
+	shared := n.host.SharedReads(testGroup)
+	index := n.machine.group.State().Index
+	if shared.UseLease(Instant{Monotonic: n.clock()}) && index >= shared.Commit.Load() {
+		v.leaseReads++
+		v.saw(n, index, v.known, "a read under a lease")
+	}
 }

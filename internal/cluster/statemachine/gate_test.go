@@ -42,8 +42,6 @@ func newGated(t *testing.T) *gated {
 
 type gatedMachine struct{ *gated }
 
-func (m gatedMachine) Lease(int64) {}
-
 func (m gatedMachine) Refusal(reason error) error { return reason }
 
 func (m gatedMachine) Advance(index, term uint64, conf *raftgroup.Configuration) {

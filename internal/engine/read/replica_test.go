@@ -121,10 +121,10 @@ func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 	})
 }
 
-func TestReplicaReader_DropsAValueWhoseLeaseHasEnded(t *testing.T) {
+func TestReplicaReader_DropsAValueOfAReplacedReplica(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newReplica(t)
-		f.endErr = partition.ErrLeaseEnded
+		f.endErr = partition.ErrNotHere
 		want := "error: " + dataset.ErrReadBarrierExpired.Error()
 		for name, read := range map[string]readFunc{"Read": f.reader.Read, "ReadOneKey": f.reader.ReadOneKey} {
 			if got := do(f.client, read, f.get(wire.Lease)); got != want {

@@ -70,21 +70,3 @@ func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
 		}
 	}
 }
-
-// A follower may apply an entry, and show it, before its leader has applied it.
-func TestLease_ReadWaitsForEntriesThatAreCommitted(t *testing.T) {
-	var r RaftState
-	r.nowMs = atReadTime
-	r.leaderUnknown = unled
-	r.SetStatus(leaderStatus)
-	r.SetLease(2 * readTime)
-	r.SetApplied(6)
-	r.shared.Commit.Store(7)
-	if answer, g := r.Begin(wire.Lease, noArg); answer != readWait || g.mark != 7 {
-		t.Errorf("before the entry is applied: %d, %+v", answer, g)
-	}
-	r.SetApplied(7)
-	if answer, g := r.Begin(wire.Lease, noArg); answer != readNow {
-		t.Errorf("afterwards: %d, %+v", answer, g)
-	}
-}

@@ -29,17 +29,42 @@ var (
 // stateWith returns the state of a replica that knows of no other leader. Its clock stands at readTime.
 func stateWith(status *raftgroup.Status) *RaftState {
 	r := &RaftState{nowMs: atReadTime, leaderUnknown: unled}
+	r.now = func() raftgroup.Instant { return instant(readTime) }
 	if status != nil {
 		r.SetStatus(status)
 	}
 	return r
 }
 
-func leaderWithLease(until int64) *RaftState {
+func instant(ms int64) raftgroup.Instant { return raftgroup.Instant{Monotonic: ms, Wall: ms} }
+
+// leaderWithLease returns the state of a leader whose lease has started at readTime.
+func leaderWithLease(t testing.TB) *RaftState {
 	r := stateWith(leaderStatus)
-	r.SetLease(until)
+	host := raftgroup.NewHost(raftgroup.Options{Leases: func() bool { return true }}, readTime)
+	host.SetClocks(instant(readTime))
+	err := host.Add(raftgroup.RaftConfig{
+		Hard: raftgroup.HardState{Replica: oneVoter.Voters[0]}, Conf: oneVoter, Machine: appliedIndex{r},
+		Reads: &r.shared, Campaign: true,
+	})
+	for i := 0; i < 10 && err == nil; i++ { // the election, the first entry and the round
+		host.Read(0, make(entryWaiter, 1))
+		var fx raftgroup.Effects
+		err = host.Work(&fx)
+		host.Persisted(fx.Batch)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	return r
 }
+
+// appliedIndex is a raftgroup.Machine without data.
+type appliedIndex struct{ *RaftState }
+
+func (appliedIndex) Apply(_, _ uint64, _ []byte, _ raftgroup.Waiter) error { return nil }
+func (appliedIndex) Refusal(err error) error                               { return err }
+func (m appliedIndex) Advance(index, _ uint64, _ *raftgroup.Configuration) { m.SetApplied(index) }
 
 // readOutcome has the results of RaftState.Begin.
 type readOutcome struct {
@@ -87,16 +112,24 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		checkBegin(t, overdue, wire.Linearizable, noArg, notLeader)
 	})
 
-	t.Run("lease needs more time left than the margin", func(t *testing.T) {
-		renews := waitsFor(wire.Linearizable)
-		renews.grant.lease = true
-		checkBegin(t, stateWith(leaderStatus), wire.Lease, noArg, renews)
-		checkBegin(t, leaderWithLease(readTime+leaseMarginMs), wire.Lease, noArg, renews)
-		checkBegin(t, leaderWithLease(readTime+leaseMarginMs+1), wire.Lease, noArg, readsNow(wire.Lease))
+	t.Run("only the level lease uses a lease", func(t *testing.T) {
+		checkBegin(t, stateWith(leaderStatus), wire.Lease, noArg, waitsFor(wire.Linearizable))
+		checkBegin(t, leaderWithLease(t), wire.Lease, noArg, readsNow(wire.Lease))
+		checkBegin(t, leaderWithLease(t), wire.Linearizable, noArg, waitsFor(wire.Linearizable))
+	})
 
-		givenUp := leaderWithLease(2 * readTime)
-		givenUp.SetLease(0)
-		checkBegin(t, givenUp, wire.Lease, noArg, renews)
+	t.Run("lease needs all committed entries", func(t *testing.T) {
+		r := leaderWithLease(t)
+		catchesUp := waitsFor(wire.Lease)
+		catchesUp.grant.mark = r.shared.Commit.Add(1)
+		checkBegin(t, r, wire.Lease, noArg, catchesUp)
+	})
+
+	t.Run("the time of a suspend counts", func(t *testing.T) {
+		r := leaderWithLease(t)
+		r.now = func() raftgroup.Instant { return raftgroup.Instant{Monotonic: readTime, Wall: readTime + 2000} }
+		checkBegin(t, r, wire.Lease, noArg, waitsFor(wire.Linearizable))
+		checkBegin(t, r, wire.Bounded, 1000, waitsFor(wire.Bounded))
 	})
 
 	t.Run("local needs a replica with data", func(t *testing.T) {
@@ -128,7 +161,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		const ageMs, anyAge = 50, 1 << 40
 		r := stateWith(followerStatus)
 		checkBegin(t, r, wire.Bounded, anyAge, waitsFor(wire.Bounded))
-		r.shared.SetFresh(readTime - ageMs)
+		r.shared.FreshAt.Advance(instant(readTime - ageMs))
 		checkBegin(t, r, wire.Bounded, ageMs, readsNow(wire.Bounded))
 		checkBegin(t, r, wire.Bounded, ageMs-1, waitsFor(wire.Bounded))
 	})
@@ -136,9 +169,9 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 
 func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 	// check lets events happen to a leader during a read.
-	check := func(level wire.Consistency, want readAnswer, events ...func(*RaftState)) {
+	check := func(level wire.Consistency, want bool, events ...func(*RaftState)) {
 		t.Helper()
-		r := leaderWithLease(2 * readTime)
+		r := leaderWithLease(t)
 		answer, grant := r.Begin(level, noArg)
 		if answer != readNow {
 			t.Fatalf("Begin(%v) = %d, want readNow", level, answer)
@@ -147,32 +180,24 @@ func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 			event(r)
 		}
 		if got := r.End(grant); got != want {
-			t.Errorf("End() at level %v = %d, want %d", level, got, want)
+			t.Errorf("End() at level %v = %v, want %v", level, got, want)
 		}
 	}
-	renewLease := func(r *RaftState) { r.SetLease(3 * readTime) }
-	giveUpLease := func(r *RaftState) { r.SetLease(0) }
 	follow := func(r *RaftState) { r.SetStatus(followerStatus) }
-	leadLaterTerm := func(r *RaftState) { r.SetStatus(&raftgroup.Status{Term: 5, Leads: true, Conf: oneVoter}) }
 	installSnapshot := func(r *RaftState) { r.BeginReplace() }
 	drop := func(r *RaftState) { r.Drop() }
 
-	check(wire.Lease, readNow)
-	check(wire.Lease, readNow, renewLease)
-	check(wire.Lease, readNotLeader, giveUpLease)
-	check(wire.Lease, readNotLeader, follow)
-	check(wire.Lease, readNotLeader, leadLaterTerm)
-
-	check(wire.Local, readNow)
-	check(wire.Local, readNow, follow)
-	check(wire.Local, readNotHere, installSnapshot)
-	check(wire.Local, readNotHere, installSnapshot, follow)
-	check(wire.Local, readNotHere, drop)
+	for _, level := range []wire.Consistency{wire.Lease, wire.Local} {
+		check(level, true)
+		check(level, true, follow)
+		check(level, false, installSnapshot)
+		check(level, false, installSnapshot, follow)
+		check(level, false, drop)
+	}
 }
 
 func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
-	r := leaderWithLease(2 * readTime)
-	r.shared.SetFresh(readTime)
+	r := leaderWithLease(t)
 	for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease, wire.SessionReads, wire.Bounded, wire.Local} {
 		allocs := testing.AllocsPerRun(100, func() {
 			_, g := r.Begin(level, noArg)
@@ -187,7 +212,7 @@ func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
 func BenchmarkReadState(b *testing.B) {
 	for _, level := range []wire.Consistency{wire.Lease, wire.Local} {
 		b.Run(fmt.Sprintf("level=%d", level), func(b *testing.B) {
-			r := leaderWithLease(2 * readTime)
+			r := leaderWithLease(b)
 			b.ReportAllocs()
 			for b.Loop() {
 				_, g := r.Begin(level, noArg)

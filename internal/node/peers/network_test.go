@@ -78,7 +78,6 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 type emptyMachine struct{ raftgroup.Machine }
 
 func (emptyMachine) Advance(uint64, uint64, *raftgroup.Configuration) {}
-func (emptyMachine) Lease(int64)                                      {}
 
 // lead makes the node the only voter of a group, and notifies the peers.
 func (n *testNode) lead(t *testing.T, group uint32) {

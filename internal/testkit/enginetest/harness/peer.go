@@ -30,6 +30,7 @@ type Peer struct {
 	NodeID       string        // "": that of the inner node
 	LeaderErrors map[int]error // the result of Leader by partition; missing: this node leads
 	NoReplica    map[int]bool  // by partition
+	HasLease     bool          // reads at the level wire.Lease need no wait
 	EndReadError error         // the result of EndRead
 	Quiet        bool          // read barriers are not recorded
 	AutoGrant    bool          // read barriers complete before BeginRead returns
@@ -153,7 +154,7 @@ func (p *Peer) BeginRead(
 		return partition.ReadGrant{}, partition.ErrNotHere
 	case err != nil:
 		return partition.ReadGrant{}, err
-	case level == wire.Lease:
+	case level == wire.Lease && p.HasLease:
 		return partition.ReadGrant{Level: wire.Lease, Recheck: true}, nil
 	}
 	if p.AutoGrant {
