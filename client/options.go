@@ -192,7 +192,7 @@ func IfLater() Option { return Option{kind: optIfLater, flag: wire.ExpireIfLater
 func IfEarlier() Option { return Option{kind: optIfEarlier, flag: wire.ExpireIfEarlier} }
 
 // WithConsistency sets the consistency of a read. The default is set on the server; without a setting
-// there, it is Linearizable.
+// there, it is Lease.
 func WithConsistency(c Consistency) Option { return Option{kind: optConsistency, n: uint64(c)} }
 
 // WithMaxStaleness sets the maximum age of the data for a read with BoundedReads.

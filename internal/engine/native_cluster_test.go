@@ -205,6 +205,7 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 
 func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
+	p.Change(func() { p.HasLease = true })
 	c := h.ConnectNative()
 	key := h.KeyIn(0)
 	ask := func(req wire.Request) wire.Response {
@@ -227,7 +228,7 @@ func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 		second.Index < second.Version {
 		t.Errorf("writes: %+v, %+v", first, second)
 	}
-	for level, want := range map[wire.Consistency]wire.Consistency{wire.ConsistencyDefault: wire.Linearizable,
+	for level, want := range map[wire.Consistency]wire.Consistency{wire.ConsistencyDefault: wire.Lease,
 		wire.Linearizable: wire.Linearizable,
 		wire.Lease:        wire.Lease, wire.SessionReads: wire.SessionReads, wire.Bounded: wire.Bounded,
 		wire.Local: wire.Local} {
@@ -237,7 +238,7 @@ func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 			string(r.Body) != "v" || r.Version != second.Version {
 			t.Errorf("a read at level %v: %+v", level, r)
 		}
-		if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Level != max(level, wire.Linearizable) ||
+		if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Level != want ||
 			(level == wire.SessionReads && asked[0].Arg != second.Index) {
 			t.Errorf("a read at level %v asked for %v", level, asked)
 		}

@@ -175,13 +175,13 @@ func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
 	}
 }
 
-// The lease may have ended while the client has not taken its replies.
+// A barrier that needed no wait may rest on the age of the data, which grows while the client does not take its replies.
 func TestReadBarrier_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	key := h.KeyIn(0)
 	h.Preload(key, 2<<20)
-	c.Try("VEGA CONSISTENCY lease")
+	p.Change(func() { p.HasLease = true })
 	c.Session.Input([]byte(resptest.Commands("STRLEN "+key, "GET "+key, "STRLEN "+key)))
 	wantReadBarriers(p, t, 0)
 	h.Clock.Advance(time.Second)

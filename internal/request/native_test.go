@@ -30,7 +30,7 @@ func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 	frame.Flags = 0
 	frame.OpFlags = wire.WriteIfPresent // the same bit as wire.CommandAwait
 	r.SetFrame(&frame)
-	if want := (Options{Native: true, DeclaresWrite: true}); r.Options != want || r.Level != wire.ConsistencyDefault {
+	if want := (Options{Native: true, DeclaresWrite: true}); r.Options != want || r.Level != wire.Linearizable {
 		t.Errorf("without flags: got %+v at the level %d, want %+v", r.Options, r.Level, want)
 	}
 }

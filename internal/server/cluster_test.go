@@ -181,8 +181,8 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 		want     any
 		asked    []harness.ReadBarrier
 	}{
-		{"VEGA CONSISTENCY", "linearizable", nil},
-		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Linearizable}}},
+		{"VEGA CONSISTENCY", "lease", nil},
+		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
 		{"READONLY", "+OK", nil},
 		{"VEGA CONSISTENCY", "local", nil},
 		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Local}}},
@@ -193,11 +193,10 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 		{"VEGA CONSISTENCY", "bounded 250", nil},
 		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 250}}},
 		{"VEGA CONSISTENCY LEASE", "+OK", nil},
-		{"GET " + here, nil, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}},
 		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
 		{"READWRITE", "+OK", nil},
 		{"VEGA CONSISTENCY default", "+OK", nil},
-		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Linearizable}}},
+		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
 		{"CONFIG SET read-consistency bounded read-max-age 2s", "+OK", nil},
 		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 2000}}},
 		{"CONFIG SET read-consistency linearizable", "+OK", nil},

@@ -122,7 +122,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		t.Errorf("HELLO: %q", got)
 	}
 	if got := c.Try("VEGA INFO"); !strings.Contains(got, "epoch:7\r\n") ||
-		!strings.Contains(got, "consistency:linearizable\r\n") {
+		!strings.Contains(got, "consistency:lease\r\n") {
 		t.Errorf("VEGA INFO: %q", got)
 	}
 }

@@ -14,6 +14,8 @@ func partition() *Experiment {
 		Intro: "**Node 1 is cut off** from the two others, and then it stands still for two seconds, as an " +
 			"overloaded computer does. The others choose a new leader. Ana raises the price from 10 to 12 there. " +
 			"Node 1 goes on, and believes that it still leads. Ben's app asks it for **the latest** price.",
+		Suppose: "Suppose that the leader asks a majority before each read. " +
+			"By default, it may rely on a recent answer instead.",
 		Question: "Which price does node 1 give Ben?",
 		Options:  []string{"10", "12", "none"},
 		Answer:   "none",

@@ -3,6 +3,7 @@
 package embedded
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,8 +18,13 @@ import (
 func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		// With this policy, followers forward all reads to the leader.
-		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) { c.Eviction = "allkeys-lru" })
+		// With LRU, followers forward all reads. The first node leads, and only the last one demands linearizable reads.
+		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) {
+			c.Eviction = "allkeys-lru"
+			if filepath.Base(c.DataDir) == "node3" {
+				c.ReadConsistency = "linearizable"
+			}
+		})
 		addrs := append(slices.Clone(cluster.Addrs()), inprocess.StartRouter(t, cluster.Addrs()).Addr())
 		resptest.Dial(t, addrs[0]).DoAll("SET k v", createIndex)
 		time.Sleep(time.Second) // of simulated time, in which the cluster reaches its newest version
@@ -47,21 +53,17 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 		}
 		const script = `"return redis.call('GET', KEYS[1])" 1 k`
 		reads := []string{"GET k", "WATCH k", "MULTI; GET k; EXEC", "EVAL_RO " + script, "SCAN 0", "FT.SEARCH idx *"}
-		for i, addr := range addrs {
-			searchesHere := i < len(cluster.Nodes()) && resptest.Dial(t, cluster.RedisClusterAddrs()[i]).Do("EXISTS k") != ":1\r\n"
-			if searchesHere { // a follower asks the leader for its commit index instead
-				check(addr, "PING", true, reads[:len(reads)-1]...)
-			} else {
-				check(addr, "PING", true, reads...)
-			}
+		leader, follower, strictFollower, router := addrs[0], addrs[1], addrs[2], addrs[3]
+		check(leader, "PING", true, reads...)
+		check(router, "PING", true, reads...)
+		check(follower, "PING", true, reads[:len(reads)-1]...) // it searches its own replica
+		check(strictFollower, "PING", false, reads...)
+		for _, addr := range []string{leader, follower, router} {
 			check(addr, "VEGA CONSISTENCY linearizable", false, reads...)
 			check(addr, "PING", false, "SET k w NX", "EVAL "+script, "BLPOP empty 0.1")
 			check(addr, "WATCH k", false, "MULTI; GET k; EXEC")
 		}
-		for _, addr := range cluster.Addrs() {
-			check(addr, "CONFIG SET read-consistency linearizable", false, reads...)
-			resptest.Dial(t, addr).Want("+OK", "CONFIG SET read-consistency lease")
-		}
+		check(router, "CONFIG SET read-consistency linearizable", false, reads...)
 	})
 }
 
@@ -69,7 +71,8 @@ func TestFollowerRead_HonorsTheSettingLocal(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) { c.ReadConsistency = "local" })
-		follower := cluster.Nodes()[slices.IndexFunc(cluster.Nodes(), func(n *vegadb.Node) bool { return n.Facts().Node.Led == 0 })]
+		nodes := cluster.Nodes()
+		follower := nodes[slices.IndexFunc(nodes, func(n *vegadb.Node) bool { return n.Facts().Node.Led == 0 })]
 		resptest.Dial(t, follower.Addr()).Want(nil, "GET k")
 		if reads := follower.Facts().Cluster.Reads; reads.ByLevel["local"] == 0 || reads.AtFollower != 0 {
 			t.Errorf("the follower counts the reads %+v, want a local read that has not asked the leader", reads)

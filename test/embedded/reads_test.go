@@ -97,7 +97,8 @@ func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const partitions, keys = 6, 200
-		cluster := startThreeNodes(t, partitions, withoutProbes(t))
+		cluster := startThreeNodes(t, partitions, withoutProbes(t),
+			func(c *vegadb.Config) { c.ReadConsistency = "linearizable" })
 		count := func() (reads, rounds uint64) {
 			time.Sleep(2 * time.Second) // the figures are a moment old
 			for _, node := range cluster.Nodes() {
