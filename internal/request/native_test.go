@@ -30,7 +30,7 @@ func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 	frame.Flags = 0
 	frame.OpFlags = wire.WriteIfPresent // the same bit as wire.CommandAwait
 	r.SetFrame(&frame)
-	if want := (Options{Native: true, DeclaresWrite: true}); r.Options != want || r.Level != wire.ConsistencyDefault {
+	if want := (Options{Native: true, DeclaresWrite: true}); r.Options != want || r.Level != wire.Linearizable {
 		t.Errorf("without flags: got %+v at the level %d, want %+v", r.Options, r.Level, want)
 	}
 }
@@ -46,5 +46,21 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 	c.Set(&Request{})
 	if c.Query != nil {
 		t.Error("the copy of a command has kept the earlier query")
+	}
+}
+
+// A router of release 0.3.0 sends these requests without its client's level.
+func TestSetFrame_MakesProgramsAndRouterScansLinearizableUnlessTheyHaveALevel(t *testing.T) {
+	script := wire.Request{Op: wire.OpCommand}
+	scan := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase}
+	for _, frame := range []wire.Request{script, scan} {
+		var without, with Request
+		without.SetFrame(&frame)
+		frame.Flags = wire.FlagConsistency
+		with.SetFrame(&frame)
+		if without.Level != wire.Linearizable || with.Level != wire.ConsistencyDefault {
+			t.Errorf("%v has level %v without FlagConsistency and %v with it, want linearizable and default",
+				frame.Op, without.Level.Name(), with.Level.Name())
+		}
 	}
 }

@@ -14,12 +14,14 @@ func partition() *Experiment {
 		Intro: "**Node 1 is cut off** from the two others, and then it stands still for two seconds, as an " +
 			"overloaded computer does. The others choose a new leader. Ana raises the price from 10 to 12 there. " +
 			"Node 1 goes on, and believes that it still leads. Ben's app asks it for **the latest** price.",
+		Suppose: "Suppose that the leader asks a majority before each read. " +
+			"By default, it may rely on a recent answer instead.",
 		Question: "Which price does node 1 give Ben?",
 		Options:  []string{"10", "12", "none"},
 		Answer:   "none",
 		Corner:   "Before it answers, a leader",
 		Rows:     []string{"asks a majority", "looks at its clock (a **lease**)", "does not check"},
-		Tags:     []Tag{Product, Choice, Unsafe},
+		Tags:     []Tag{Choice, Product, Unsafe},
 		Cols:     []string{"2.4 s after the cut", "0.05 s after"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "price", FromMs: 90,
@@ -44,7 +46,7 @@ func partition() *Experiment {
 						Do:    "get",
 						Key:   "price",
 						Node:  "1",
-						Level: []history.Level{"", history.Lease, ""}[row],
+						Level: []history.Level{history.Linearizable, history.Lease, history.Linearizable}[row],
 					},
 				},
 			}
@@ -76,7 +78,7 @@ func partition() *Experiment {
 			"makes the right answer fast, if the clocks of all nodes run at about the same speed.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/reads.go", "Host.Read", "asks a majority before a read"},
-			{"internal/cluster/raftgroup/lease.go", "LeaseHolds", "decides whether the lease still counts"},
+			{"internal/cluster/raftgroup/lease.go", "SharedReadState.UseLease", "decides whether the lease still counts"},
 		},
 		Read: []Link{
 			{"What each level promises", "docs/consistency.md"},

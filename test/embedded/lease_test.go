@@ -1,0 +1,81 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		// With LRU, followers forward all reads. The first node leads, and only the last one demands linearizable reads.
+		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) {
+			c.Eviction = "allkeys-lru"
+			if filepath.Base(c.DataDir) == "node3" {
+				c.ReadConsistency = "linearizable"
+			}
+		})
+		addrs := append(slices.Clone(cluster.Addrs()), inprocess.StartRouter(t, cluster.Addrs()).Addr())
+		resptest.Dial(t, addrs[0]).DoAll("SET k v", createIndex)
+		time.Sleep(time.Second) // of simulated time, in which the cluster reaches its newest version
+
+		hits := func() (n uint64) {
+			for _, node := range cluster.Nodes() {
+				n += node.Facts().Cluster.Reads.LeaseHits
+			}
+			return n
+		}
+		check := func(addr, setup string, wantLease bool, requests ...string) {
+			t.Helper()
+			for _, commands := range requests {
+				c := resptest.Dial(t, addr)
+				c.DoAll("VEGA CONSISTENCY lease", "GET k", "VEGA CONSISTENCY default", setup)
+				before := hits()
+				for command := range strings.SplitSeq(commands, "; ") {
+					if reply := c.Do(command); strings.HasPrefix(reply, "-") {
+						t.Fatalf("%s = %q", command, reply)
+					}
+				}
+				if got := hits() > before; got != wantLease {
+					t.Errorf("at %s after %s, %q used a lease: %v, want %v", addr, setup, commands, got, wantLease)
+				}
+			}
+		}
+		const script = `"return redis.call('GET', KEYS[1])" 1 k`
+		reads := []string{"GET k", "WATCH k", "MULTI; GET k; EXEC", "EVAL_RO " + script, "SCAN 0", "FT.SEARCH idx *"}
+		leader, follower, strictFollower, router := addrs[0], addrs[1], addrs[2], addrs[3]
+		check(leader, "PING", true, reads...)
+		check(router, "PING", true, reads...)
+		check(follower, "PING", true, reads[:len(reads)-1]...) // it searches its own replica
+		check(strictFollower, "PING", false, reads...)
+		for _, addr := range []string{leader, follower, router} {
+			check(addr, "VEGA CONSISTENCY linearizable", false, reads...)
+			check(addr, "PING", false, "SET k w NX", "EVAL "+script, "BLPOP empty 0.1")
+			check(addr, "WATCH k", false, "MULTI; GET k; EXEC")
+		}
+		check(router, "CONFIG SET read-consistency linearizable", false, reads...)
+	})
+}
+
+func TestFollowerRead_HonorsTheSettingLocal(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) { c.ReadConsistency = "local" })
+		nodes := cluster.Nodes()
+		follower := nodes[slices.IndexFunc(nodes, func(n *vegadb.Node) bool { return n.Facts().Node.Led == 0 })]
+		resptest.Dial(t, follower.Addr()).Want(nil, "GET k")
+		if reads := follower.Facts().Cluster.Reads; reads.ByLevel["local"] == 0 || reads.AtFollower != 0 {
+			t.Errorf("the follower counts the reads %+v, want a local read that has not asked the leader", reads)
+		}
+	})
+}
