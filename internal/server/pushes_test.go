@@ -50,7 +50,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				sent := 0
 				for ; !ses.Disconnecting.Load() && sent <= session.MaxUnreadMessages+kernel; sent += len(large) {
 					sender.Exchange(test.cause)
-					if driver == "loops" { // a full queue of invalidations would shrink
+					if driver == "loops" && strings.Contains(test.listen, "TRACKING") { // a full queue of invalidations would shrink
 						suite.Eventually(t, "the queue is empty", func() bool {
 							return ses.Messages.Queued.Load() == 0 || ses.Disconnecting.Load()
 						})
@@ -85,6 +85,69 @@ func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
 				c.WantNext([]any{"message", "news", "x..."})
 			}
 		}
+	})
+}
+
+// The subscribers read one after another, so all but one have a full socket. Copies would take many times buffer-limit.
+func TestBroadcast_IsStoredOnceForAllSubscribers(t *testing.T) {
+	const limit = 32 << 20
+	for _, test := range []struct{ subscribers, messages, size int }{
+		{16, 1, 6 << 20}, {24, 40, 100_000}, {16, 5000, 1000}, {400, 1, 100_000},
+	} {
+		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
+			onDrivers(t, func(t *testing.T, driver string) {
+				h := withBufferLimit(t, limit)
+				listen(h, driver)
+				var subscribers []*resptest.Client
+				pattern := func(i int) string { return "n" + strings.Repeat("*", 1+i%12) }
+				for i := range test.subscribers {
+					subscribers = append(subscribers, dialRESP(h, "PSUBSCRIBE "+pattern(i)))
+				}
+				before := h.Server.Buffers.Used()
+				sender := h.Connect()
+				filler := strings.Repeat("0123456789", test.size/10)
+				for n := range test.messages {
+					sender.Want(test.subscribers, "PUBLISH news", fmt.Sprint(n, filler))
+				}
+				for i, c := range subscribers {
+					if used := h.Server.Buffers.Used() - before; used > limit/2 {
+						t.Fatalf("the messages take %d bytes, want at most %d", used, limit/2)
+					}
+					c.Send("PUNSUBSCRIBE") // its reply must follow all messages
+					for n := range test.messages {
+						if c.Receive() != resptest.Command("pmessage", pattern(i), "news", fmt.Sprint(n, filler)) {
+							t.Fatalf("subscriber %d: message %d is missing or corrupt", i, n)
+						}
+					}
+					c.WantNext([]any{"punsubscribe", pattern(i), 0})
+				}
+				suite.Eventually(t, "the memory is returned", func() bool { return h.Server.Buffers.Used() <= before })
+			})
+		})
+	}
+}
+
+func TestSubscriber_ThatExhaustsSmallBuffersIsClosedWithoutAGap(t *testing.T) {
+	onDrivers(t, func(t *testing.T, driver string) {
+		h := withBufferLimit(t, 8<<20)
+		listen(h, driver)
+		stalled := dialRESP(h, "SUBSCRIBE news")
+		reader := dialRESP(h, "SUBSCRIBE news")
+		sender := h.Connect()
+		message := func(n int) string { return fmt.Sprint(n, strings.Repeat("x", 200_000)) }
+		const messages = 120 // less than MaxUnreadMessages
+		for n := range messages {
+			sender.Want(resptest.AnyInt, "PUBLISH news", message(n))
+			reader.WantNext([]any{"message", "news", message(n)})
+		}
+		for n := range messages {
+			got, err := stalled.TryReceive()
+			if err != nil {
+				return
+			}
+			resptest.Check(t, got, []any{"message", "news", message(n)})
+		}
+		t.Error("the subscriber that does not read was never closed")
 	})
 }
 

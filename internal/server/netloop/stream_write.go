@@ -63,7 +63,7 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	}
 	l.flushLog()
 	if l.unsent.len() == 0 {
-		out, _ = l.output()
+		out, _ = l.output(true)
 		l.ses.Lend(spare[:0])
 		l.allowance = outputAllowance{taken: l.allowance.taken}
 	}
@@ -79,7 +79,8 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	if st.Is(Abrupt) {
 		return nil, true
 	}
-	if l.unsent.len() > 0 || (st.Is(CanResume) && !l.exceedsAllowance(st.Held)) {
+	hasNextPiece := st.Is(Streaming) && !l.awaits.Load()
+	if l.unsent.len() > 0 || hasNextPiece || (st.Is(CanResume) && !l.exceedsAllowance(st.Held)) {
 		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
 	}
 	// The reader wakes the writer whenever it runs, so waking it in vain would make both spin.

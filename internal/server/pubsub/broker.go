@@ -36,19 +36,9 @@ type Message struct {
 	After   uint64 // log position that must be safe before a client gets the message
 	Relayed bool   // a keyspace event of another node, only for clients that see the whole cluster
 
-	holders int32 // the number of queues that hold a message with sharedBytes; accessed atomically
-}
-
-// minSharedBytes is the size from which a message counts as large.
-const minSharedBytes = 16 << 10
-
-// sharedBytes returns the memory that is charged once for all receivers of m. A small message is
-// charged to each receiver instead, which saves the contention on a shared counter.
-func (m *Message) sharedBytes() int {
-	if len(m.Payload) < minSharedBytes {
-		return 0
-	}
-	return len(m.Payload)
+	// original is the message for an earlier subscription, whose slices this one shares. It may be nil.
+	original *Message
+	holders  int32 // the number of queues and messages that point to this one; accessed atomically
 }
 
 // Subscriber receives messages.
@@ -148,6 +138,9 @@ func (b *Broker) publish(m Message) (receivers int) {
 		shared := m
 		shared.Kind = kind
 		shared.Name = name
+		if m.original == nil {
+			m.original = &shared
+		}
 		for _, s := range t.subscribers {
 			s.Receive(&shared)
 		}

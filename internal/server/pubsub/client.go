@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"math"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -12,12 +13,12 @@ type Connection interface {
 	ID() uint64
 	// User returns the user with its present rights; nil: not logged in.
 	User() *auth.User
-	// Queue counts a message that has to wait. Of its bytes, shared are charged elsewhere, once for
-	// all receivers. If Queue returns false, the message is dropped and the connection is being
-	// closed. Dequeue reverses Queue.
-	Queue(bytes, shared int) bool
-	Dequeue(bytes, shared int)
-	// Wake makes the connection's goroutine call WriteMessages and WriteInvalidations soon.
+	// Queue counts a message of this size as unread, and charges the memory that only this connection
+	// needs for it. If Queue returns false, the message is dropped, the connection is being closed, and
+	// all later calls return false too. Dequeue reverses Queue.
+	Queue(size, memory int) bool
+	Dequeue(size, memory int)
+	// Wake makes the connection's goroutine call ScheduleMessages and WriteInvalidations soon.
 	Wake()
 	// Wrote reports bytes of messages in the output. They must not be sent before the log is safe up
 	// to the position after.
@@ -34,14 +35,15 @@ type Client struct {
 	usesRelay bool
 
 	subscriptions subscriptions
-	tracker       *Tracker   // nil: CLIENT TRACKING is off
-	spare         []*Message // empty; the next value of messages
+	tracker       *Tracker // nil: CLIENT TRACKING is off
+	restOfPayload []byte   // the unwritten part of the first message, if WriteScheduled has stopped in it
 
-	mu           sync.Mutex
-	closed       bool       // guarded by mu
-	messages     []*Message // guarded by mu
-	messageBytes int        // guarded by mu
-	inbox        inbox      // guarded by mu
+	mu        sync.Mutex
+	closed    bool       // guarded by mu
+	messages  []*Message // guarded by mu
+	scheduled int        // guarded by mu; this many of the first messages have a position in the output
+	after     uint64     // guarded by mu; the highest Message.After so far
+	inbox     inbox      // guarded by mu
 }
 
 // NewClient returns the state of a connection. proxied is set for a client that sees a cluster as one server.
@@ -49,12 +51,12 @@ func (h *Hub) NewClient(conn Connection, proxied bool) *Client {
 	return &Client{hub: h, conn: conn, proxied: proxied}
 }
 
-// Reset ends all subscriptions and the tracking, and drops what waits.
+// Reset ends all subscriptions and the tracking, and drops what waits, except for scheduled messages.
 func (c *Client) Reset() {
 	c.StopTracking()
 	c.unsubscribeFromAll()
 	c.releaseRelay()
-	c.dequeue(c.takeMessages())
+	c.DropMessages(math.MaxInt)
 	c.takeInbox()
 }
 
@@ -62,7 +64,9 @@ func (c *Client) Reset() {
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
+	c.scheduled = 0
 	c.mu.Unlock()
+	c.restOfPayload = nil
 	c.Reset()
 }
 

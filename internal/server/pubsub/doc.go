@@ -5,7 +5,7 @@
 // implements [Connection]. The package does no I/O on connections: it queues what arrives, calls
 // Connection.Wake, and the connection's goroutine then writes it to the output.
 //
-//	PUBLISH ───────────────────────────────▶ Broker ──▶ Client.WriteMessages
+//	PUBLISH ───────────────────────────────▶ Broker ──▶ Client.WriteScheduled
 //	                     ┌─ keyspace event ────▲
 //	store ─▶ KeyChanged ─┼─▶ table ──▶ Tracker ───────▶ Client.WriteInvalidations
 //	                     └─▶ feed ····▶ the relay of another process
@@ -46,7 +46,7 @@
 //   - A message that Publish has counted is written before the confirmation of UNSUBSCRIBE.
 //   - Messages of one publisher arrive in the order of its requests, whichever nodes send them. One that is too
 //     late for that is dropped (Publishers).
-//   - A Message is shared by all subscribers, and never changes.
+//   - A Message is shared by all subscribers, and never changes. Its memory is charged once (messages.go).
 //   - A client may get an invalidation for a key that has not changed. It never misses one.
 //   - The invalidation for a client's own write precedes the reply to its next command.
 //   - Nothing is sent before the log position of its cause is safe (Connection.Wrote).

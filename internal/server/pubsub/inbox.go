@@ -59,7 +59,7 @@ func (c *Client) queueInvalidation(inv invalidation) bool {
 	in := &c.inbox
 	first := in.empty()
 	in.after = max(in.after, inv.after)
-	if inv.all || in.all || in.bytes+inv.bytes() > maxInvalidationBytes || !c.conn.Queue(inv.bytes(), 0) {
+	if inv.all || in.all || in.bytes+inv.bytes() > maxInvalidationBytes || !c.conn.Queue(inv.bytes(), inv.bytes()) {
 		in.all = true
 	} else {
 		in.keys = append(in.keys, inv)
@@ -85,7 +85,7 @@ func (c *Client) takeInbox() inbox {
 	in := c.inbox
 	c.inbox = inbox{}
 	c.mu.Unlock()
-	c.conn.Dequeue(in.bytes, 0)
+	c.conn.Dequeue(in.bytes, in.bytes)
 	return in
 }
 

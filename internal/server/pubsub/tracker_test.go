@@ -42,12 +42,12 @@ type testConn struct {
 	w       resp.Writer
 }
 
-func (c *testConn) ID() uint64                   { return 1 }
-func (c *testConn) User() *auth.User             { return auth.Everybody() }
-func (c *testConn) Queue(bytes, shared int) bool { return c.account.Take(bytes - shared) }
-func (c *testConn) Dequeue(bytes, shared int)    { c.account.Give(bytes - shared) }
-func (c *testConn) Wake()                        {}
-func (c *testConn) Wrote(int, uint64)            {}
+func (c *testConn) ID() uint64               { return 1 }
+func (c *testConn) User() *auth.User         { return auth.Everybody() }
+func (c *testConn) Queue(_, memory int) bool { return c.account.Take(memory) }
+func (c *testConn) Dequeue(_, memory int)    { c.account.Give(memory) }
+func (c *testConn) Wake()                    {}
+func (c *testConn) Wrote(int, uint64)        {}
 
 func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
 	buffers := budget.New(func() int64 { return 64 << 20 })

@@ -109,7 +109,7 @@ func (x *commandHooks) show(c *shownCommand, reply []byte) {
 }
 
 func (m *monitor) receive(lines []byte) {
-	if len(lines) == 0 || !m.s.conn.Messages.Queue(len(lines), 0) {
+	if len(lines) == 0 || !m.s.conn.Messages.Queue(len(lines), len(lines)) {
 		return
 	}
 	m.mu.Lock()
@@ -137,6 +137,6 @@ func (m *monitor) deliver() {
 		s.out.Raw(lines)
 		written = len(lines)
 	}
-	s.conn.Messages.Dequeue(len(lines), 0)
+	s.conn.Messages.Dequeue(len(lines), len(lines))
 	s.conn.Messages.Wrote(written)
 }

@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"context"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -147,8 +148,6 @@ type subscriber struct {
 	client  *pubsub.Client
 	arrived session.PendingReply // runs writePushes on the session's goroutine
 	woken   atomic.Bool          // arrived is on its way
-
-	awaitsBuffers atomic.Bool // resume will be called
 }
 
 // pubsub returns the session's subscriptions and tracking, and creates them if necessary. It is
@@ -163,7 +162,10 @@ func (s *frontEnd) pubsub() *pubsub.Client {
 		hub = s.shared.DiscoveryHub
 	}
 	u.client = hub.NewClient(u, s.conn.Status.Proxied.Load())
-	u.arrived = s.conn.NewSignal(u.writePushes)
+	u.arrived = s.conn.NewSignal(func() {
+		u.woken.Store(false)
+		u.writePushes()
+	})
 	s.subscriber.CompareAndSwap(nil, u)
 	return s.subscriber.Load().client
 }
@@ -177,9 +179,9 @@ func (u *subscriber) User() *auth.User {
 	return u.s.conn.Login.LoadUser()
 }
 
-func (u *subscriber) Queue(bytes, shared int) bool { return u.s.conn.Messages.Queue(bytes, shared) }
+func (u *subscriber) Queue(size, memory int) bool { return u.s.conn.Messages.Queue(size, memory) }
 
-func (u *subscriber) Dequeue(bytes, shared int) { u.s.conn.Messages.Dequeue(bytes, shared) }
+func (u *subscriber) Dequeue(size, memory int) { u.s.conn.Messages.Dequeue(size, memory) }
 
 func (u *subscriber) Wake() {
 	if !u.woken.Swap(true) {
@@ -192,39 +194,38 @@ func (u *subscriber) Wrote(bytes int, after uint64) {
 	u.s.conn.Messages.Wrote(bytes)
 }
 
-// writePushes writes the messages and invalidations that have arrived to the output.
+// writePushes adds the messages and invalidations that have arrived to the output. It must be called
+// between commands: see Session.StreamMessages.
 func (u *subscriber) writePushes() {
-	u.woken.Store(false)
-	if u.s.conn.Closing || u.s.conn.Closed() {
+	conn := u.s.conn
+	if conn.Closing || conn.Closed() {
 		return
 	}
 	u.client.WriteInvalidations(u.s.out)
-	// Until a message is copied to the output, all its receivers share one copy.
-	if size := u.client.SharedBytes(); size > request.PromptReplyBytes && u.s.shared.ReplyMustWait(size) {
-		if !u.awaitsBuffers.Swap(true) {
-			u.s.conn.AfterBuffers(size, u.resume)
-		}
-		return
+	if u.acceptsMessages() {
+		count, after := u.client.ScheduleMessages()
+		conn.StreamMessages(u.client, count, after)
 	}
-	u.writeMessages()
 }
 
-// resume is called when there may be buffers for the messages that writePushes has left waiting.
-func (u *subscriber) resume() {
-	u.awaitsBuffers.Store(false)
-	u.Wake()
-}
-
-// writeMessages writes the messages of channels. While a script or transaction of the client runs,
-// which may have published them, they wait for its reply, as in Redis: see Session.emit.
+// writeMessages copies the messages that writePushes has not seen yet to the output.
 func (u *subscriber) writeMessages() {
-	s := u.s
-	switch {
-	case s.programs > 0 || s.conn.Closing:
-	case s.out.Proto == 2 && !u.client.Subscribed():
-		// A transaction has ended the subscriptions. The client would take a message for a reply.
-		u.client.WriteMessages(&resp.Writer{})
-	default:
-		u.client.WriteMessages(s.out)
+	if u.acceptsMessages() {
+		u.client.WriteMessages(u.s.out)
 	}
+}
+
+// acceptsMessages reports whether messages may be added to the output now. While a script or transaction
+// of the client runs, which may have published them, they wait for its reply, as in Redis: see FinishReply.
+func (u *subscriber) acceptsMessages() bool {
+	s := u.s
+	if s.programs > 0 || s.conn.Closing {
+		return false
+	}
+	if s.out.Proto == 2 && !u.client.Subscribed() {
+		// A transaction has ended the subscriptions. The client would take a message for a reply.
+		u.client.DropMessages(math.MaxInt)
+		return false
+	}
+	return true
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -107,12 +108,6 @@ func (s *Shared) serveBufferQueue() {
 			wake()
 		}
 	}
-}
-
-// AfterBuffers calls wake on another goroutine when a reply of this size may fit. It also does so
-// when the client leaves, and after request.MaxBufferWait. It is safe for concurrent use.
-func (s *Session) AfterBuffers(bytes int, wake func()) {
-	s.enqueueForBuffers(bufferWaiter{bytes: bytes, wake: wake})
 }
 
 func (s *Session) enqueueForBuffers(w bufferWaiter) {
@@ -235,7 +230,8 @@ func (s *Shared) closeStalledReaders(now int64) {
 	if s.repliesWaited.Swap(false) {
 		lack = max(lack, s.Unsent.Load()-s.Buffers.RequestCapacity()/4)
 	}
-	if lack <= 0 {
+	isLow := s.LowOnBuffers()
+	if lack <= 0 && !isLow {
 		return
 	}
 	type reader struct {
@@ -247,7 +243,13 @@ func (s *Shared) closeStalledReaders(now int64) {
 		since := ses.Status.OutSince.Load()
 		// The connection of another node or a router carries the replies of many clients.
 		isClient := !ses.State.FromNode && !ses.fromRouter()
-		if isClient && since != 0 && now-since > netloop.StalledAfter.Milliseconds() {
+		switch {
+		case !isClient || since == 0 || now-since <= netloop.StalledAfter.Milliseconds():
+		case isLow && ses.Messages.Queued.Load() > budget.Small:
+			// Messages are shared, so their memory is free only when all such clients are closed.
+			s.Disconnect(ses, metrics.ClosedBufferLimit,
+				"the client has stopped reading its messages, and other clients need their memory")
+		default:
 			stalled = append(stalled, reader{ses, ses.Account.Held()})
 		}
 	}

@@ -29,6 +29,9 @@
 // NextOutput, which delays replies until their position is safe (gate.go). Delayed replies count as output
 // that the client has not read.
 //
+// Pub/Sub messages are not copied to the output. The gate records their position among the replies, and
+// encodes them in pieces whenever the socket has accepted everything before them (messages.go).
+//
 // # Backpressure
 //
 // A few bytes of input can cause much output, and a disk is slower than a network. So a session pauses

@@ -1,10 +1,12 @@
 package session
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
 // MaxUnreadMessages is how many bytes of messages may wait for a client, as by default in Redis. A
@@ -23,38 +25,105 @@ type UnreadMessages struct {
 	written atomic.Int64
 }
 
-// Queue counts a message of n bytes that is about to be queued, and charges the part that is not
-// shared with other receivers. If it returns false, the caller drops the message, and the
-// connection is being closed. It is safe for concurrent use.
-func (m *UnreadMessages) Queue(n, shared int) bool {
-	own := n - shared
+// Queue counts a message of this size that is about to be queued, and charges the memory that only this
+// connection needs for it. If Queue returns false, the caller drops the message. The connection is then being
+// closed, and all later calls return false too. It is safe for concurrent use.
+func (m *UnreadMessages) Queue(size, memory int) bool {
 	s := m.session
-	switch waiting := m.Queued.Add(int64(n)) + m.written.Load(); {
+	waiting := m.Queued.Add(int64(size)) + m.written.Load()
+	backlog := waiting - int64(size)
+	switch {
 	case s.Disconnecting.Load():
 	case waiting > MaxUnreadMessages:
 		s.Shared.Disconnect(s, metrics.ClosedOutputLimit, slowSubscriber)
-	case s.Account.Take(own):
-		return true
-	case s.Status.Activity.Unsent.Load() <= budget.Small && s.Account.TakeReserve(own):
-		return true // the client keeps up, so the server is the cause of its backlog
-	case waiting-int64(shared) <= budget.Small:
-		s.Account.Add(own)
-		return true
-	default:
+	case backlog > budget.Small && m.exhaustsBuffers(backlog, size):
 		s.Shared.Disconnect(s, metrics.ClosedBufferLimit, "the client's messages would exceed buffer-limit")
+	default:
+		if memory > 0 {
+			s.Account.Add(memory)
+		}
+		return true
 	}
-	m.Queued.Add(-int64(n))
+	m.Queued.Add(-int64(size))
 	return false
+}
+
+// exhaustsBuffers reports whether the server cannot afford another message of this size for a client that is
+// backlog bytes behind. A client whose backlog fills half of the buffers is closed shortly before requests
+// would be rejected. Once the buffers are overdrawn, so is any client whose socket is full.
+func (m *UnreadMessages) exhaustsBuffers(backlog int64, size int) bool {
+	shared := m.session.Shared
+	if !shared.Buffers.Above(75, size) {
+		return false
+	}
+	socketIsFull := m.session.Status.OutSince.Load() != 0
+	return backlog > shared.Buffers.RequestCapacity()/2 || (socketIsFull && shared.excess() > 0)
 }
 
 const slowSubscriber = "the client leaves 32 MiB of messages unread (SUBSCRIBE, MONITOR or CLIENT TRACKING)"
 
-// Dequeue returns the bytes that Queue has charged.
-func (m *UnreadMessages) Dequeue(n, shared int) {
-	if n > 0 {
-		m.session.Account.Give(n - shared)
-		m.Queued.Add(-int64(n))
+// Dequeue reverses Queue.
+func (m *UnreadMessages) Dequeue(size, memory int) {
+	if memory > 0 {
+		m.session.Account.Give(memory)
 	}
+	m.Queued.Add(-int64(size))
+}
+
+// StreamMessages appends count messages that client has scheduled to the output, without copying them: the
+// gate encodes them when the socket can accept them. They depend on the log up to after.
+//
+// It moves the content of s.Out to the gate, so no reply may be in progress.
+func (s *Session) StreamMessages(client *pubsub.Client, count int, after uint64) {
+	if count == 0 {
+		return
+	}
+	g := &s.Gate
+	if len(s.Out.Buf) > 0 {
+		g.delay(s.Out.Buf)
+		s.Out.Buf = nil
+	}
+	s.DependOn(after)
+	g.subscriber = client
+	g.messages += count
+	if n := len(g.Delayed); n > 0 {
+		// Raising the position of the first entry again and again could delay it forever.
+		last := &g.Delayed[n-1]
+		if last.messages > 0 && last.proto == s.Out.Proto && (n > 1 || last.Pos == g.Until) {
+			last.messages += count
+			last.Pos = g.Until
+			return
+		}
+	}
+	g.Delayed = append(g.Delayed, delayedReplies{Pos: g.Until, messages: count, proto: s.Out.Proto})
+}
+
+// Messages are encoded in pieces. A connection whose socket is full keeps the rest of one piece, so pieces
+// are small once such output takes a noticeable part of the buffers. The charge for the connection itself
+// covers a small piece.
+const (
+	largePiece = 60 << 10
+	smallPiece = KeepBufferBytes - 256 // leaves space for the head of the last message
+)
+
+// encodeMessages returns the next piece of the messages in d.
+func (s *Session) encodeMessages(d *delayedReplies) []byte {
+	limit := largePiece
+	if unsent := s.Shared.Unsent.Load(); unsent > largePiece && unsent > s.Shared.Buffers.RequestCapacity()/8 {
+		limit = smallPiece
+	}
+	w := &s.Out // empty, but it may have a buffer from the driver
+	proto := w.Proto
+	w.Proto = d.proto
+	w.Buf = slices.Grow(w.Buf, min(limit, int(s.Messages.Queued.Load())))
+	finished := s.Gate.subscriber.WriteScheduled(w, d.messages, limit)
+	w.Proto = proto
+	d.messages -= finished
+	s.Gate.messages -= finished
+	s.Messages.Wrote(len(w.Buf))
+	piece := w.Buf
+	w.Buf = nil
+	return piece
 }
 
 // Wrote records that n bytes of messages were added to the output. The driver charges them
