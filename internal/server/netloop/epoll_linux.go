@@ -290,7 +290,9 @@ func (l *loop) finishIteration() {
 		if c.detached != nil {
 			continue
 		}
-		dependsOn := c.resume().DependsOn
+		st := c.resume()
+		dependsOn := st.DependsOn
+		c.streaming = st.Is(Streaming)
 		if c.gotInput {
 			c.gotInput = false
 			l.syncer.note(!log.Safe(dependsOn))

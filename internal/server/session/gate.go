@@ -76,6 +76,9 @@ func (s *Session) NextOutput() []byte { return s.nextOutput(true) }
 // nextOutput is NextOutput that returns messages only if drained is set: see netloop.Session.Output.
 func (s *Session) nextOutput(drained bool) []byte {
 	out := s.takeSafe(drained)
+	if s.Gate.messages > 0 && out == nil && cap(s.Out.Buf) > KeepBufferBytes {
+		s.Out.Buf = nil // a subscriber that has to wait must not keep the empty buffer that its driver has lent
+	}
 	if s.Memory.Charged > 0 || s.Memory.output > 0 {
 		s.Memory.Recount() // the driver charges the output from now on
 	}
