@@ -112,7 +112,9 @@
 //	              A client that has waited during all faults wakes up
 //	sorted        a sorted set is linearizable
 //	streams       a consumer group delivers each entry once, and keeps it pending until it is acknowledged
-//	pubsub        a message arrives at most once, in the order of its connection; when the faults have ended, all arrive
+//	pubsub        a subscriber at any node or router receives every acknowledged message once and in order, or is
+//	              closed before the gap. Without faults, none is closed, and counts are exact (check_pubsub.go)
+//	rolling       the same while nodes restart gracefully, one at a time. The run has no faults
 //	pipelines     the writes, transactions and scripts of a connection to a client port take effect once and in
 //	              order, and none after one with an unknown outcome that has not
 //	logins        a starting node accepts the current password, and never a replaced one or a deleted user

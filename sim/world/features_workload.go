@@ -13,6 +13,7 @@ const (
 	featureSorted       = "sorted"
 	featureStreams      = "streams"
 	featurePubSub       = "pubsub"
+	featureRolling      = "rolling" // pubsub, with graceful restarts instead of faults
 	featurePipelines    = "pipelines"
 	featureLogins       = "logins" // and a users file
 	featureExpiry       = "expiry"
@@ -43,7 +44,8 @@ var workloadFeatures = []feature{
 	{featureQueues, 7, ""},
 	{featureSorted, 10, ""},
 	{featureStreams, 7, ""},
-	{featurePubSub, 7, ""},
+	{featurePubSub, 5, ""},
+	{featureRolling, 25, "single,addresses,long-entries"},
 	{featurePipelines, 7, ""},
 	{featureLogins, 5, ""},
 	{featureExpiry, 5, ""},

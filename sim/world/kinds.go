@@ -31,7 +31,7 @@ func (c *Config) drawKinds(rng *rand.Rand) string {
 			drawn = append(drawn, kind)
 		}
 	}
-	if rng.IntN(20) == 0 || len(drawn) == 0 {
+	if rng.IntN(20) == 0 || len(drawn) == 0 || c.uses(featureRolling) {
 		return "none"
 	}
 	return strings.Join(drawn, ",")

@@ -15,21 +15,22 @@ import (
 
 const (
 	routerHost    = "10.0.2.1"
-	routerAddress = routerHost + ":8350"
+	routerPort    = "8350"
+	routerAddress = routerHost + ":" + routerPort
 )
 
 // runRouter runs a vega-router on a machine of its own until ctx ends. If the run has kills, they
 // hit the router too.
-func (w *World) runRouter(ctx context.Context) {
+func (w *World) runRouter(ctx context.Context, host string) {
 	rng := w.cfg.random("router")
 	for ctx.Err() == nil {
 		settings := config.DefaultRouter()
 		settings.Cluster = strings.Join(w.addresses(clientPort), ",")
-		settings.Front.Addr = routerAddress
+		settings.Front.Addr = host + ":" + routerPort
 		settings.Front.AdminAddr = ""
 		settings.Front.AllowNoAuth = true
 		goroutines := seeded.NewMachine()
-		network := w.net.Start(routerHost)
+		network := w.net.Start(host)
 		goroutines.Go(func() {
 			o := app.RouterOptions{Settings: settings, Network: network, Logger: w.log.With(slog.Int("router", 1))}
 			if _, err := app.StartRouter(o); err != nil {

@@ -45,6 +45,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 		start(l)
 		return l
 	})
+	pubsub := sync.OnceFunc(func() { start(newMessages(w)) })
 	for _, name := range strings.Split(w.cfg.Features, ",") {
 		switch name {
 		case featureTransactions:
@@ -65,8 +66,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(newObjects(w, name, sortedModel, sortedStep, readSorted))
 		case featureStreams:
 			start(newObjects(w, name, streamModel, streamStep, readStream))
-		case featurePubSub:
-			start(&messages{w: w})
+		case featurePubSub, featureRolling:
+			pubsub()
 		case featurePipelines:
 			start(&pipelines{w: w})
 		case featureLogins:

@@ -9,134 +9,321 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// messages is the workload of publish and subscribe. A subscriber gets a message at most once, and
-// those of one publisher in order. Without faults it gets all.
+// messages is the workload of publish and subscribe. Every node and a router have two subscribers, and publishers
+// move between them. Scripts and transactions also append the number of their message to a list, so at the end the
+// lists show which of them were committed, and in which order. check_pubsub.go has the rules.
 type messages struct {
-	w           *World
-	publishers  []*user
-	subscribers []*subscriber
-	sent        []published // by number, which is the payload
-	over        bool
+	w             *World
+	router        *machine        // only an address for redisConn
+	network       *simnet.Process // of the subscribers; no fault hits their links, so they notice a close immediately
+	publishers    []*user
+	sent          []*message // by number
+	subscriptions []*subscription
+	faultsBefore  int // the number of faults before the workload
+	stop          context.CancelFunc
 }
 
-// published is the origin of a message. Order is promised for each connection.
-type published struct{ publisher, connection int }
+// message is one attempt to publish. Its payload is its number. A script adds the length of its list.
+type message struct {
+	number     int
+	connection string // of the publisher
+	form       string // how it was published
+	sharded    bool
+	list       string // the key to which its script or transaction appends, if any
+	position   int    // in that list at the end, from 1, or zero if it is not there
+	count      int    // the reply
+	exactCount bool   // the cluster was healthy, so count must be exact
+	sentAt     time.Duration
+	ackedAt    time.Duration // zero if the publisher got an error or no reply
+}
 
-type subscriber struct {
-	*user
-	command   []string
-	listening bool
-	got       map[int]bool // on the current connection
+// subscription is one connection of a subscriber.
+type subscription struct {
+	name                 string
+	server               *machine
+	sharded, open        bool
+	beganAt, confirmedAt time.Duration
+	ticks                []time.Duration // one for each runningTick in which it was open and its server was running
+	got                  []delivery
+}
+
+type delivery struct {
+	*message
+	announced int // the position in the payload, or zero
+	at        time.Duration
+}
+
+const (
+	pubsubRouterHost = "10.0.2.2"
+	runningTick      = 100 * time.Millisecond
+	announcedLists   = 3
+	// announceScript appends to its last key. Another key makes it span partitions, and a third argument makes it fail.
+	announceScript = `if KEYS[2] then redis.call('INCR', KEYS[1]) end
+		local position = redis.call('RPUSH', KEYS[#KEYS], ARGV[2])
+		local count = redis.call(ARGV[1], 'news', ARGV[2] .. ':' .. position)
+		if ARGV[3] then error('failed on purpose') end
+		return count`
+)
+
+func announcedList(i int) string { return fmt.Sprint("announced-", i) }
+
+func newMessages(w *World) *messages {
+	l := &messages{w: w, network: w.net.Start("10.0.9.2")}
+	l.router = &machine{address: pubsubRouterHost, running: &processRun{ready: true}}
+	l.faultsBefore = l.faults()
+	l.publishers = []*user{w.newUser(featurePubSub, 0)}
+	for i, port := range []string{routerPort, clientPort, clientPort, clusterPort} {
+		l.publishers = append(l.publishers, w.newUser(featurePubSub, i+1).speakRedis(port))
+	}
+	l.publishers[1].redis.only = l.router
+	return l
 }
 
 func (l *messages) run(ctx context.Context) {
-	user := func(i int) *user { return l.w.newUser(featurePubSub, i) }
-	l.publishers = append(l.publishers, user(0), user(1).speakRedis(clusterPort), user(2).speakRedis(clientPort))
-	l.subscribers = []*subscriber{
-		{user: user(4).speakRedis(clusterPort), command: []string{"subscribe", "news"}},
-		{user: user(5).speakRedis(clientPort), command: []string{"psubscribe", "n*"}},
+	w := l.w
+	untilChecked, stop := context.WithCancel(context.Background())
+	l.stop = stop
+	if version := w.placed.PeerProtocol; len(w.machines) > 1 && version < int(clusterversion.V4) {
+		w.fail("pubsub: the cluster has converged at version %d, which has no delivery guarantee", version)
 	}
-	for _, s := range l.subscribers {
-		go func() {
-			for ; !l.over; time.Sleep(beat) {
-				l.listen(s)
+	go w.runRouter(untilChecked, pubsubRouterHost)
+	go l.startSubscribers(untilChecked)
+	for _, u := range l.publishers {
+		u.start(ctx, l.publish)
+	}
+	rng := w.cfg.random("pubsub faults")
+	for sleepAbout(ctx, rng, 1000) {
+		m := pick(rng, w.present())
+		allReady := !slices.ContainsFunc(w.present(), func(m *machine) bool { return !m.ready() })
+		switch {
+		case w.has(kindLinks):
+			w.announce("router partitioned", m)
+			for _, from := range pick(rng, [][]*machine{{m}, w.present()}) {
+				w.cut(l.router, from, true, true)
 			}
-		}()
-	}
-	calm := l.w.cfg.Faults == "none" && l.w.cfg.Features == featurePubSub
-	for calm && ctx.Err() == nil &&
-		slices.ContainsFunc(l.subscribers, func(s *subscriber) bool { return !s.listening }) {
-		time.Sleep(time.Millisecond) // a subscriber gets only the messages after the reply to its SUBSCRIBE
-	}
-	var all sync.WaitGroup
-	for i, u := range l.publishers {
-		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.publish(ctx, i) }) })
-	}
-	all.Wait()
-	if calm {
-		if err := l.delivered(0); err != nil {
-			l.w.fail("without any fault: %v", err)
+		case w.cfg.uses(featureRolling) && allReady && timeutil.Sleep(ctx, time.Second):
+			w.log.Info("OPERATOR graceful restart", "machine", m.number)
+			w.countEvent("pubsub: graceful restart")
+			m.restart()
 		}
 	}
 }
 
-// publish sends the next message. Errors do not matter: messages may be lost during faults.
-func (l *messages) publish(ctx context.Context, publisher int) {
-	u := l.publishers[publisher]
-	next := func(connection int) string {
-		l.sent = append(l.sent, published{publisher, connection})
-		return strconv.Itoa(len(l.sent) - 1)
+func (l *messages) faults() (n int) {
+	for _, count := range l.w.result.Figures.Faults {
+		n += int(count)
 	}
-	if u.redis == nil { // it may use another connection each time
-		_, _ = u.client.Publish(ctx, "news", []byte(next(len(l.sent))))
-	} else if u.redis.connect(ctx) == nil {
-		u.redis.do(ctx, "publish", "news", next(u.redis.dials))
+	return n
+}
+
+// graceful reports whether nothing has happened so far that would justify closing a subscriber.
+func (l *messages) graceful() bool {
+	c := &l.w.cfg
+	return c.Faults == "none" && l.faults() == l.faultsBefore && !c.uses(featureAddresses) && !c.uses(featureLongEntries)
+}
+
+// publish sends up to three messages without waiting for replies in between.
+func (l *messages) publish(ctx context.Context, u *user) {
+	c := u.redis
+	if c == nil {
+		m := l.newMessage("the Go client")
+		m.form = "Publish"
+		if count, err := u.client.Publish(ctx, "news", fmt.Append(nil, m.number)); err == nil {
+			l.acknowledge(m, int(count))
+		}
+		return
+	}
+	if u.rng.IntN(8) == 0 {
+		c.close()
+	}
+	if c.connect(ctx) != nil {
+		return
+	}
+	var pipeline []byte
+	var awaited []*message // for each reply; nil if it is not the last one of a message
+	for range 1 + u.rng.IntN(3) {
+		m := l.newMessage(fmt.Sprintf("connection %d.%d to %s", slices.Index(l.publishers, u), c.dials, c.to.at(c.port)))
+		for _, command := range m.chooseCommands(u) {
+			pipeline = resp.AppendCommand(pipeline, command)
+			awaited = append(awaited, nil)
+		}
+		awaited[len(awaited)-1] = m
+	}
+	deadline, _ := ctx.Deadline()
+	c.writeRaw(deadline, pipeline)
+	for _, m := range awaited {
+		reply := c.receive(deadline).Got
+		last := reply[strings.LastIndexAny(reply, "[ ")+1:] // EXEC returns an array
+		count, err := strconv.Atoi(strings.TrimSuffix(last, "]"))
+		if m != nil && err == nil && !strings.Contains(reply, "!") {
+			l.acknowledge(m, count)
+		}
 	}
 }
 
-// listen checks the messages of one connection.
-func (l *messages) listen(s *subscriber) {
-	ctx, cancel := timeLimit(requestTime)
-	defer cancel()
-	defer s.redis.close()
-	s.got = map[int]bool{}
-	last := map[published]int{}
-	for s.listening = s.redis.do(ctx, s.command...).Outcome == history.OK; s.listening; {
-		reply := s.redis.receive(time.Now().Add(requestTime))
-		s.listening = reply.Outcome == history.OK
-		if !s.listening {
-			return
-		}
-		_, payload, _ := strings.Cut(strings.TrimSuffix(reply.Got, "]"), " news ")
-		switch n, err := strconv.Atoi(payload); {
-		case err != nil || n >= len(l.sent):
-			l.w.fail("a subscriber gets %s, which was not published", reply.Got)
-		case s.got[n]:
-			l.w.fail("a subscriber gets message %d of publisher %d twice", n, l.sent[n].publisher)
-		case n < last[l.sent[n]]:
-			l.w.fail("a subscriber gets message %d of publisher %d after its message %d",
-				n, l.sent[n].publisher, last[l.sent[n]])
-		default:
-			l.w.countEvent("pubsub: delivered")
-			last[l.sent[n]] = n
-			s.got[n] = true
-		}
-	}
+func (l *messages) newMessage(connection string) *message {
+	m := &message{number: len(l.sent), connection: connection, sentAt: l.w.rec.Now()}
+	l.sent = append(l.sent, m)
+	return m
 }
 
-// delivered returns an error unless all subscribers get all messages from a number on.
-func (l *messages) delivered(from int) error {
-	time.Sleep(beat)
-	for n := from; n < len(l.sent); n++ {
-		for i, s := range l.subscribers {
-			if !s.got[n] {
-				return fmt.Errorf("subscriber %d has not got message %d of publisher %d", i, n, l.sent[n].publisher)
-			}
-		}
-	}
-	return nil
+func (l *messages) acknowledge(m *message, count int) {
+	l.w.countEvent("pubsub: " + m.form)
+	m.ackedAt = l.w.rec.Now()
+	m.count = count
+	m.exactCount = l.graceful() && !l.w.cfg.uses(featureRolling) && !l.w.cfg.uses(featureMembers)
 }
 
-// check waits until three messages in a row of each publisher reach all subscribers.
-func (l *messages) check(ctx context.Context) {
-	l.w.eventually(ctx, "publishing", func() error {
-		ctx, cancel := timeLimit(requestTime)
-		defer cancel()
-		from := len(l.sent)
-		count := 3 * len(l.publishers)
-		for i := range count {
-			l.publish(ctx, i%len(l.publishers))
-		}
-		if len(l.sent) < from+count {
-			return errors.New("a publisher cannot connect")
-		}
-		return l.delivered(from)
+// chooseCommands draws how m is published.
+func (m *message) chooseCommands(u *user) [][]string {
+	verb := pick(u.rng, []string{"publish", "publish", "spublish"})
+	number := strconv.Itoa(m.number)
+	list := announcedList(u.rng.IntN(announcedLists))
+	other := fmt.Sprint("beside-messages-", u.rng.IntN(8))
+	publish := []string{verb, "news", number}
+	push := []string{"rpush", list, number}
+	multi, exec := []string{"multi"}, []string{"exec"}
+	form := pick(u.rng, []struct {
+		name, list string
+		commands   [][]string
+	}{
+		{"command", "", [][]string{publish}},
+		{"command", "", [][]string{publish}},
+		{"keyless script", "", [][]string{{"eval", "return redis.call(ARGV[1], 'news', ARGV[2])", "0", verb, number}}},
+		{"keyless transaction", "", [][]string{multi, publish, exec}},
+		{"script", list, [][]string{{"eval", announceScript, "1", list, verb, number}}},
+		{"script with two keys", list, [][]string{{"eval", announceScript, "2", other, list, verb, number}}},
+		{"failing script", list, [][]string{{"eval", announceScript, "1", list, verb, number, "fail"}}},
+		{"transaction", list, [][]string{multi, push, publish, exec}},
+		{"transaction with two keys", list, [][]string{multi, {"incr", other}, push, publish, exec}},
+		{"watched transaction", list, [][]string{{"watch", list}, multi, push, publish, exec}},
 	})
-	l.over = true
+	m.sharded = verb == "spublish"
+	m.form = form.name
+	m.list = form.list
+	return form.commands
+}
+
+// startSubscribers gives the router and every machine, including those that join later, two subscribers. The second
+// one starts later, at a moment when messages are being published.
+func (l *messages) startSubscribers(ctx context.Context) {
+	for i := 0; ctx.Err() == nil; time.Sleep(beat) {
+		for servers := append([]*machine{l.router}, l.w.machines...); i < 2*len(servers); i++ {
+			u := &user{worker: &worker{w: l.w, network: l.network}, rng: l.w.cfg.random(fmt.Sprint("subscriber ", i))}
+			server := servers[i/2]
+			delay := time.Duration(i%2) * u.upTo(3*time.Second)
+			time.AfterFunc(delay, func() { u.repeat(ctx, func(request context.Context) { l.listen(ctx, request, u, server) }) })
+		}
+	}
+}
+
+// listen subscribes before request ends, and records the messages until the connection or ctx ends.
+func (l *messages) listen(ctx, request context.Context, u *user, server *machine) {
+	c := &redisConn{u: u, only: server, port: pick(u.rng, []string{clientPort, clusterPort})}
+	if server == l.router {
+		c.port = routerPort
+	}
+	defer c.close()
+	command := pick(u.rng, [][]string{{"subscribe", "news"}, {"psubscribe", "n*"}, {"ssubscribe", "news"}})
+	s := &subscription{server: server, sharded: command[0] == "ssubscribe", beganAt: l.w.rec.Now()}
+	if c.do(request, command...).Got != array(command[0], command[1], "1") {
+		return
+	}
+	s.name = fmt.Sprintf("subscriber %d (%s at %s)", len(l.subscriptions), command[0], server.at(c.port))
+	s.confirmedAt = l.w.rec.Now()
+	s.open = true
+	l.subscriptions = append(l.subscriptions, s)
+	go func() {
+		defer c.close()
+		for timeutil.Sleep(ctx, runningTick) && s.open && !c.orphaned() {
+			if !c.run.paused {
+				s.ticks = append(s.ticks, l.w.rec.Now())
+			}
+		}
+	}()
+	reply := c.receive(time.Time{})
+	for ; reply.Outcome == history.OK && !strings.HasPrefix(reply.Got, "!"); reply = c.receive(time.Time{}) {
+		l.record(s, reply.Got)
+	}
+	s.open = false
+	serverStays := server.ready() && server.running == c.run && !server.leaving
+	if ctx.Err() == nil && serverStays && l.graceful() {
+		l.w.fail("pubsub rule 6, no needless close: %s was closed without any fault: %+v", s.name, reply)
+	}
+}
+
+func (l *messages) record(s *subscription, push string) {
+	_, payload, _ := strings.Cut(strings.TrimSuffix(push, "]"), " news ")
+	number, announced, _ := strings.Cut(payload, ":")
+	n, err := strconv.Atoi(number)
+	if err != nil || n >= len(l.sent) || l.sent[n].sharded != s.sharded {
+		l.w.fail("pubsub: %s received %s, which was not published in its channel", s.name, push)
+		return
+	}
+	position, _ := strconv.Atoi(announced)
+	s.got = append(s.got, delivery{l.sent[n], position, l.w.rec.Now()})
+	l.w.countEvent("pubsub: delivered")
+}
+
+// check waits until every server has a subscriber, and every publisher succeeds again. Then it applies the rules.
+func (l *messages) check(ctx context.Context) {
+	w := l.w
+	for _, server := range append(w.present(), l.router) {
+		w.eventually(ctx, "subscribing at "+server.address, func() error {
+			if !slices.ContainsFunc(l.subscriptions, func(s *subscription) bool { return s.open && s.server == server }) {
+				return errors.New("no subscription is confirmed")
+			}
+			return nil
+		})
+	}
+	for _, u := range l.publishers {
+		w.eventually(ctx, "publishing", func() error {
+			request, cancel := timeLimit(requestTime)
+			defer cancel()
+			next := len(l.sent)
+			l.publish(request, u)
+			if next == len(l.sent) || l.sent[next].ackedAt == 0 {
+				return fmt.Errorf("publisher %d gets no successful reply", slices.Index(l.publishers, u))
+			}
+			return nil
+		})
+	}
+	awaitsMessage := func(s *subscription) bool {
+		return s.open && slices.ContainsFunc(l.sent, func(m *message) bool { return s.isOwed(m) && s.indexOf(m) < 0 })
+	}
+	for end := time.Now().Add(silenceLimit + time.Second); time.Now().Before(end); time.Sleep(beat) {
+		if !slices.ContainsFunc(l.subscriptions, awaitsMessage) {
+			break
+		}
+	}
+	time.Sleep(beat) // duplicates may still arrive
+	l.stop()
+	if l.readPositions() {
+		l.judge()
+	}
+}
+
+// readPositions sets message.position, and reports whether it could read the lists.
+func (l *messages) readPositions() bool {
+	ctx, cancel := l.w.liveness()
+	defer cancel()
+	for i := range announcedLists {
+		numbers, ok := l.publishers[0].readEventually(ctx, announcedList(i), "lrange", announcedList(i), "0", "-1")
+		if !ok {
+			return false
+		}
+		for index, number := range strings.Fields(strings.Trim(numbers, "[]")) {
+			l.sent[integer(number)].position = index + 1
+		}
+	}
+	return true
 }

@@ -65,7 +65,7 @@ func newSerial(w *World) *serial {
 func (l *serial) run(ctx context.Context) {
 	routing, stopRouter := context.WithCancel(context.Background())
 	defer stopRouter()
-	go l.w.runRouter(routing)
+	go l.w.runRouter(routing, routerHost)
 	var all sync.WaitGroup
 	for i, u := range l.users {
 		all.Go(func() {

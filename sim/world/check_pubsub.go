@@ -1,0 +1,108 @@
+//go:build faketime
+
+package world
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The rules of publish and subscribe. A subscription is owed each message that was sent after its confirmation, and
+// whose publisher got a successful reply. It may or may not receive the others.
+//
+//  1. No message arrives twice.
+//  2. No message arrives from a script or transaction, or from an attempt of one, that was not committed.
+//  3. Messages arrive in the order of their connection, and in the order of the writes to their key.
+//  4. Nothing arrives past a gap: after a message that is owed and missing, no message that follows it by rule 3.
+//  5. A message that is owed arrives, or the connection is closed, within silenceLimit.
+//  6. Without faults, no subscriber is closed unless its own node stops or leaves (messages.listen).
+//  7. In a healthy cluster, a publisher gets the exact number of subscribers.
+
+// silenceLimit is five seconds in which the subscriber's server is running, and a tolerance for clocks and timers.
+const silenceLimit = 6 * time.Second
+
+func (m *message) String() string {
+	text := fmt.Sprintf("message %d (%s of %s, sent at %v", m.number, m.form, m.connection, m.sentAt)
+	if m.ackedAt != 0 {
+		text += fmt.Sprint(", acknowledged at ", m.ackedAt)
+	}
+	if m.position != 0 {
+		text += fmt.Sprintf(", write %d of %s", m.position, m.list)
+	}
+	return text + ")"
+}
+
+// precedes reports whether m must arrive before other. A request whose outcome is unknown may still be running, so
+// it has no order within its connection.
+func (m *message) precedes(other *message) bool {
+	byKey := m.position != 0 && m.position < other.position && m.list == other.list
+	byConnection := m.ackedAt != 0 && m.number < other.number && m.connection == other.connection
+	return byKey || byConnection
+}
+
+func (s *subscription) isOwed(m *message) bool {
+	return m.ackedAt != 0 && m.sentAt > s.confirmedAt && m.sharded == s.sharded
+}
+
+func (s *subscription) indexOf(m *message) int {
+	return slices.IndexFunc(s.got, func(d delivery) bool { return d.message == m })
+}
+
+func (l *messages) judge() {
+	for _, s := range l.subscriptions {
+		for _, m := range l.sent {
+			if violation := s.judge(m); violation != "" {
+				l.w.fail("pubsub rule %s: %s, confirmed at %v", violation, s.name, s.confirmedAt)
+				break
+			}
+		}
+	}
+	for _, m := range l.sent {
+		least, most := 0, 0 // they differ if a SUBSCRIBE was in flight
+		for _, s := range l.subscriptions {
+			if s.isOwed(m) {
+				least++
+			}
+			if s.sharded == m.sharded && s.beganAt < m.ackedAt {
+				most++
+			}
+		}
+		if m.exactCount && (m.count < least || m.count > most) {
+			l.w.fail("pubsub rule 7, exact count: %v returned %d, want %d to %d", m, m.count, least, most)
+			return
+		}
+	}
+}
+
+// judge returns the rule that s has violated for m, or "".
+func (s *subscription) judge(m *message) string {
+	i := s.indexOf(m)
+	earlier := s.got
+	if i >= 0 {
+		earlier = s.got[:i]
+	}
+	overtaking := slices.IndexFunc(earlier, func(d delivery) bool { return m.precedes(d.message) })
+	var silence time.Duration
+	for _, tick := range s.ticks {
+		if tick > m.ackedAt && (i < 0 || tick < s.got[i].at) {
+			silence += runningTick
+		}
+	}
+	switch {
+	case s.isOwed(m) && i < 0 && overtaking >= 0:
+		return fmt.Sprintf("4, no gap: %v is missing, but %v arrived", m, earlier[overtaking])
+	case s.isOwed(m) && silence > silenceLimit:
+		return fmt.Sprintf("5, no silent loss: the connection stayed open for %v without %v", silence, m)
+	case i < 0:
+	case slices.ContainsFunc(s.got[i+1:], func(d delivery) bool { return d.message == m }):
+		return fmt.Sprintf("1, no duplicate: %v arrived twice", m)
+	case m.list != "" && m.position == 0:
+		return fmt.Sprintf("2, only committed: %v arrived, but its write is not in %s", m, m.list)
+	case s.got[i].announced != 0 && s.got[i].announced != m.position:
+		return fmt.Sprintf("2, only committed: %v arrived from an attempt that made write %d", m, s.got[i].announced)
+	case overtaking >= 0:
+		return fmt.Sprintf("3, order: %v arrived after %v", m, earlier[overtaking])
+	}
+	return ""
+}
