@@ -334,7 +334,7 @@ func namesCause(reply, user string, spec *command.Spec) bool {
 // have changed.
 func unavailable(reply string) bool {
 	return containsAny(reply, "not allowed from script", "not allowed inside a transaction",
-		"a router has subscribers only", "use vega-client or redis-cli", "MOVED ", "CLUSTERDOWN ")
+		"use vega-client or redis-cli", "MOVED ", "CLUSTERDOWN ")
 }
 
 // eachRequest calls f with a request of each command and subcommand.

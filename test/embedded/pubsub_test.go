@@ -5,14 +5,23 @@ package embedded
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -73,4 +82,218 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// publishForms are the ways to publish. They take the command, the channel and the message. The keys a and b are
+// in different partitions.
+var publishForms = []string{
+	"%s %s %s",
+	`EVAL "return redis.call(unpack(ARGV))" 0 %s %s %s`,
+	`EVAL "redis.call('INCR', KEYS[1]) return redis.call(unpack(ARGV))" 1 a %s %s %s`,
+	`EVAL "redis.call('MSET', KEYS[1], 1, KEYS[2], 1) return redis.call(unpack(ARGV))" 2 a b %s %s %s`,
+	"MULTI; INCR b; %s %s %s; EXEC",
+	"MULTI; INCR a; INCR b; %s %s %s; EXEC",
+}
+
+// publishBy publishes in one of publishForms, and returns the number of subscribers or the error.
+func publishBy(c *resptest.Client, form int, args ...any) (count int, err error) {
+	lines := strings.Split(fmt.Sprintf(publishForms[form%len(publishForms)], args...), "; ")
+	replies := c.DoAll(lines...)
+	words := resptest.Strings(replies)
+	if len(words) == 0 {
+		return 0, fmt.Errorf("the reply is %q", replies)
+	}
+	return strconv.Atoi(words[len(words)-1])
+}
+
+func TestPublish_CountsAndReachesASubscriberOfAnyServerImmediately(t *testing.T) {
+	withPool(t, func(p *pool) {
+		publishers := p.dialAll()
+		for _, test := range []struct{ prefix, name, publish, push string }{
+			{"", "news", "PUBLISH", "message news"},
+			{"p", "n*", "PUBLISH", "pmessage n* news"},
+			{"s", "news", "SPUBLISH", "smessage news"},
+		} {
+			for at, subscriber := range p.dialAll() {
+				for form := range publishForms {
+					for from, publisher := range publishers {
+						for _, step := range []struct {
+							command string
+							count   int
+						}{{test.prefix + "subscribe", 1}, {test.prefix + "unsubscribe", 0}} {
+							subscriber.Send(step.command, test.name)
+							subscriber.WantMessages(fmt.Sprint(step.command, " ", test.name, " ", step.count))
+							if count, err := publishBy(publisher, form, test.publish, "news", "x"); count != step.count || err != nil {
+								p.t.Fatalf("after %s at server %d, %q at server %d returned %d, %v, want %d",
+									step.command, at, publishForms[form], from, count, err, step.count)
+							}
+							subscriber.WantMessages(slices.Repeat([]string{test.push + " x"}, step.count)...)
+						}
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestSubscribe_ChecksChannelPermissionsAtNodesAndRouters(t *testing.T) {
+	withPool(t, func(p *pool) {
+		admin := dialRESP3(p.t, p.addrs[0])
+		for _, addr := range p.addrs {
+			admin.WantWords("OK", "ACL SETUSER shop on >secret +@all resetchannels &shop:*")
+			c := resptest.Dial(p.t, addr)
+			soon(p.t, "OK", func() string { return c.Words("AUTH shop secret") })
+			for _, command := range []string{"subscribe", "psubscribe", "ssubscribe"} {
+				c.Want("-NOPERM...", command, "other")
+				c.Want([]any{command, "shop:*", resptest.AnyInt}, command, "shop:*")
+			}
+			admin.WantWords("1", "PUBLISH shop:news x")
+			c.WantMessages("pmessage shop:* shop:news x")
+			admin.WantWords("OK", "ACL SETUSER shop resetchannels")
+			c.WantClosed()
+			soon(p.t, "0", func() string { return admin.Words("PUBLISH shop:news x") })
+		}
+	})
+}
+
+func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
+	withPool(t, func(p *pool) {
+		t := p.t
+		db := inprocess.Open(t, client.Options{Addresses: p.Addrs()})
+		subscribers := map[int]*resptest.Client{}
+		// during runs an event while every server but one has a publisher and a subscriber.
+		during := func(name string, stopped int, event func()) {
+			var done atomic.Bool
+			var publishers sync.WaitGroup
+			defer publishers.Wait()
+			defer done.Store(true)
+			acknowledged := make([][]int, len(p.addrs))
+			delete(subscribers, stopped)
+			for i, addr := range p.addrs {
+				if i != stopped && subscribers[i] == nil {
+					subscribers[i] = resptest.Dial(t, addr)
+					subscribers[i].Want([]any{"subscribe", "news", 1}, "SUBSCRIBE news")
+				}
+			}
+			for i := range subscribers {
+				c := resptest.Dial(t, p.addrs[i])
+				publishers.Go(func() {
+					for n := 0; !done.Load() || n < len(publishForms); n++ {
+						if _, err := publishBy(c, n, "PUBLISH", "news", fmt.Sprint(i, ":", n)); err == nil {
+							acknowledged[i] = append(acknowledged[i], n)
+						}
+						time.Sleep(100 * time.Millisecond) // of simulated time
+					}
+				})
+			}
+			event()
+			done.Store(true)
+			publishers.Wait()
+			t.Log("checking the messages during", name)
+			for i := range subscribers { // the last message of each server follows its others
+				resptest.Dial(t, p.addrs[i]).Want(resptest.AnyInt, "PUBLISH news", fmt.Sprint("end:", i))
+			}
+			for at, c := range subscribers {
+				var pushes []string
+				for i := range subscribers {
+					if end := fmt.Sprint("message news end:", i); !slices.Contains(pushes, end) {
+						pushes = append(pushes, c.Until(end)...)
+					}
+				}
+				for i := range subscribers {
+					var got []int
+					for _, push := range pushes {
+						var from, n int
+						_, err := fmt.Sscanf(push, "message news %d:%d", &from, &n)
+						if err == nil && from == i && slices.Contains(acknowledged[i], n) {
+							got = append(got, n)
+						}
+					}
+					if len(got) == 0 || !slices.Equal(got, acknowledged[i]) {
+						t.Fatalf("%s: server %d delivered %v from server %d, want %v", name, at, got, i, acknowledged[i])
+					}
+				}
+			}
+		}
+		during("leader transfers", -1, func() {
+			moveLeaders(t, p.DevCluster, func(leader int) int { return (leader + 1) % poolNodes })
+		})
+		during("a split", -1, func() {
+			suite.EventuallySucceeds(t, func() error {
+				_, err := db.Admin(t.Context(), []byte(`{"op":"split","partition":0}`))
+				return err
+			})
+			awaitPartitions(t, db, 4)
+		})
+		for i := range poolNodes {
+			during(fmt.Sprint("a restart of node ", i), i, func() { restartNode(t, p.DevCluster, i) })
+		}
+	})
+}
+
+func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter()
+		var subscribers []*resptest.Client
+		for _, addr := range []string{addrOf(0), addrOf(1), addrOf(2), routerAddr} {
+			c := resptest.Dial(t, addr)
+			c.Want([]any{"subscribe", "news", 1}, "SUBSCRIBE news")
+			subscribers = append(subscribers, c)
+		}
+		setLinks := func(path simnet.Path) {
+			m.setLinksOf(hostOf(0), path, path)
+			m.setLink(hostOf(0), routerHost, path)
+		}
+		wantDelivery := func(from, message string) {
+			suite.Eventually(t, "PUBLISH succeeds at "+from, func() bool {
+				return resptest.Match(resptest.Dial(t, from).Do("PUBLISH news", message), resptest.AnyInt)
+			})
+			for _, c := range subscribers[1:] {
+				c.Until("message news " + message)
+			}
+		}
+
+		setLinks(simnet.Path{Cut: true})
+		wantDelivery(addrOf(1), "missed")
+		published := time.Now()
+		subscribers[0].WantClosed()
+		if took := time.Since(published); took > 6*time.Second {
+			t.Errorf("the isolated node closed its subscriber %v after the message, want about five seconds", took)
+		}
+		for form := range publishForms {
+			if count, err := publishBy(resptest.Dial(t, addrOf(0)), form, "PUBLISH", "news", "isolated"); err == nil {
+				t.Errorf("%q at the isolated node returned %d, want an error", publishForms[form], count)
+			}
+		}
+		wantDelivery(routerAddr, "meanwhile")
+		setLinks(workingLink)
+		wantDelivery(addrOf(0), "healed")
+	})
+}
+
+// It runs outside a bubble, because event loops need real sockets.
+func TestPublish_FollowsTheOrderOfWritesOnSeveralEventLoops(t *testing.T) {
+	addr := vegadbtest.Start(t, inprocess.StandaloneIfAlone(1), func(c *vegadb.Config) { c.IOThreads = 4 }).Addr()
+	subscriber := resptest.Dial(t, addr, "SUBSCRIBE news")
+	const publishers, rounds = 8, 500
+	var all sync.WaitGroup
+	for i := range publishers {
+		c := resptest.Dial(t, addr)
+		all.Go(func() {
+			for n := range rounds {
+				id := fmt.Sprint(i, ":", n)
+				c.DoAll("MULTI", "RPUSH writes t"+id, "PUBLISH news t"+id, "EXEC",
+					`EVAL "redis.call('RPUSH', KEYS[1], ARGV[1]) redis.call('PUBLISH', 'news', ARGV[1])" 1 writes s`+id)
+			}
+		})
+	}
+	all.Wait()
+	writes := resptest.Strings(resptest.Dial(t, addr).Do("LRANGE writes 0 -1"))
+	if len(writes) != 2*publishers*rounds {
+		t.Fatalf("the list has %d writes, want %d", len(writes), 2*publishers*rounds)
+	}
+	for _, write := range writes {
+		subscriber.WantNext([]any{"message", "news", write})
+	}
 }

@@ -115,7 +115,7 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 			stalled.SendAll("GET large", "GET large")
 		}
 		subscriber := resptest.Dial(t, addr)
-		canSubscribe := !strings.HasPrefix(subscriber.Do("SUBSCRIBE news"), "-") // not at a router
+		subscriber.Want([]any{"subscribe", "news", 1}, "SUBSCRIBE news")
 		time.Sleep(time.Second)
 
 		began := time.Now()
@@ -124,12 +124,10 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		resptest.Check(t, conn.DoAll("MULTI", "STRLEN large", "DEL absent", "EXEC"),
 			"+OK", "+QUEUED", "+QUEUED", []any{burstJobBytes, 0})
 		conn.Want(0, `EVAL "return redis.call('DEL', KEYS[1])" 1 small`)
-		if canSubscribe {
-			const messages = 100
-			conn.Pipeline(slices.Repeat([][]string{{"PUBLISH", "news", strings.Repeat("m", 1000)}}, messages))
-			if last := subscriber.ReceiveN(messages)[messages-1]; resptest.Lost(last) {
-				t.Errorf("a subscriber that reads got %q, want all messages", last)
-			}
+		const messages = 100
+		conn.Pipeline(slices.Repeat([][]string{{"PUBLISH", "news", strings.Repeat("m", 1000)}}, messages))
+		if last := subscriber.ReceiveN(messages)[messages-1]; resptest.Lost(last) {
+			t.Errorf("a subscriber that reads got %q, want all messages", last)
 		}
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("small requests took %v beside clients that do not read", took)

@@ -314,7 +314,7 @@ func TestScope_OnlyCommandsAboutTheNodeDependOnTheServer(t *testing.T) {
 				if strings.Contains(reply, "wrong number of arguments") && name != "sync" {
 					p.t.Fatalf("%s needs exampleArguments", name)
 				}
-				refused := slices.Contains(strings.Fields(refusedByRouters+" ssubscribe"), name)
+				refused := slices.Contains(strings.Fields(refusedByRouters), name)
 				if i < poolNodes || !refused {
 					replies = append(replies, reply)
 				}
