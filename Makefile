@@ -235,6 +235,7 @@ test-goredis: ## the tests of the library go-redis, on one node and on a cluster
 programs: ## real programs that people run on Redis, on one node, on a cluster, and while one grows into the other (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba, cc)
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
+	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-router ./cmd/router
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 $(ARGS)
 	$(if $(ARGS),,$(GO) -C test/programs test -count=1 -v . -tools $(PROGRAMS))
 	$(if $(ARGS),,$(MAKE) test-goredis ONLY=RediSearch)

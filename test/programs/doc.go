@@ -11,6 +11,9 @@
 // uses another node, and has to pass all the same; --kill=false leaves the leader alive. The exit code
 // is 1 if a program fails that passes according to the docs.
 //
+// Programs that subscribe to channels, such as Celery, Bull and Socket.IO, run a third time: through a router in
+// front of that cluster, again while the leader is killed.
+//
 // Programs whose names end in -cluster are cluster clients. They use the node's Redis Cluster port, and retry a
 // command that fails while there is no leader, as an application has to. With --addr, they need a
 // server in cluster mode.

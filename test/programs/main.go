@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -108,10 +109,32 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 	if err != nil {
 		return err
 	}
+	if nodes := servers[len(servers)-1].cluster; nodes != nil {
+		dir, err := os.MkdirTemp("", "vegadb-router-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		daemon, err := newRouter(o, nodes, dir)
+		if err != nil {
+			return err
+		}
+		defer daemon.Kill()
+		if err := daemon.Start(ctx); err != nil {
+			return err
+		}
+		s := connectToCluster(nodes, nodes.Node(1))
+		s.name = router
+		s.router = daemon.Addr
+		servers = append(servers, s)
+	}
 	var worse []string
 	for i := range programs {
 		p := &programs[i]
 		for _, s := range servers {
+			if s.name == router && !slices.Contains(strings.Fields(subscribers), p.Name) {
+				continue
+			}
 			r, err := p.runOn(ctx, s, o)
 			if err != nil {
 				return err
@@ -124,7 +147,7 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 		}
 		p.print()
 	}
-	printSums(programs)
+	printSums(programs, servers)
 	if o.updateDocs {
 		info, err := servers[0].client.InfoMap(ctx, "server").Result()
 		if err := errors.Join(err, writeRecord(programs, info["Server"]["vegadb_version"])); err != nil {

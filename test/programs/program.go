@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,10 @@ import (
 
 // goProgram is the first argument with which this command is one of the Go programs.
 const goProgram = "go-program"
+
+// subscribers are the programs that subscribe to channels. They also run through a router.
+const subscribers = "bee-queue bull celery-tasks centrifuge django-channels go-redis graphql-subscriptions iovalkey " +
+	"node-redis redis-py redis-rb socketio-adapter"
 
 type program struct {
 	Name    string
@@ -136,7 +141,7 @@ func (p *program) runOn(ctx context.Context, s *server, o options) (r result, er
 			return r, err
 		}
 	}
-	addr := s.addr
+	addr := cmp.Or(s.router, s.addr)
 	if strings.HasSuffix(p.Name, "-cluster") {
 		addr = s.redisCluster
 	}

@@ -112,18 +112,27 @@ func startRouter(ctx context.Context, o options, dir string) (*replicated, error
 	if err != nil {
 		return g, err
 	}
-	router, err := clustertest.NewDaemon(dir)
+	router, err := newRouter(o, g.cluster, dir)
 	if err != nil {
 		return g, err
-	}
-	router.Command = []string{
-		filepath.Join(o.tools, "vega-router"), "--addr", router.Addr, "--admin-addr", "", "--cluster",
-		strings.Join(g.cluster.Addrs()[:3], ","),
 	}
 	g.daemons = append(g.daemons, router)
 	g.name = strings.Replace(g.name, "all nodes", "router", 1)
 	g.target = func() string { return router.Addr }
 	return g, router.Start(ctx)
+}
+
+// newRouter returns a router for a cluster. The caller starts it.
+func newRouter(o options, c *clustertest.Cluster, dir string) (*clustertest.Daemon, error) {
+	router, err := clustertest.NewDaemon(dir)
+	if err != nil {
+		return nil, err
+	}
+	router.Command = []string{
+		filepath.Join(o.tools, "vega-router"), "--addr", router.Addr, "--admin-addr", "", "--cluster",
+		strings.Join(c.Addrs()[:min(3, o.nodes)], ","),
+	}
+	return router, nil
 }
 
 // startRedis starts a Redis with a replica, and a Sentinel that makes the replica the master when

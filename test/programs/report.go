@@ -25,15 +25,19 @@ func (p *program) print() {
 	}
 }
 
-func printSums(programs []program) {
-	for i, r := range programs[0].Results {
-		passed := 0
+func printSums(programs []program, servers []*server) {
+	for i, s := range servers {
+		ran, passed := 0, 0
 		for _, p := range programs {
+			if i >= len(p.Results) { // only some programs run through the router, which is the last server
+				continue
+			}
+			ran++
 			if p.Results[i].Pass {
 				passed++
 			}
 		}
-		fmt.Printf("%s: %d of %d programs pass\n", r.Server, passed, len(programs))
+		fmt.Printf("%s: %d of %d programs pass\n", s.name, passed, ran)
 	}
 }
 

@@ -21,12 +21,14 @@ type server struct {
 	redisCluster string               // the Redis Cluster port of the same node
 	client       *redis.Client        // at addr
 	cluster      *clustertest.Cluster // nil: a single node, or the server of --addr
+	router       string               // if set, programs use this router instead of addr
 }
 
 // The servers' names in the docs.
 const (
 	oneNode = "one node"
 	cluster = "cluster"
+	router  = "router"
 )
 
 // replicas is the number of replicas of a partition, by default.
@@ -106,7 +108,10 @@ func (s *server) killLeader(ctx context.Context) (restart func() error, err erro
 	if err != nil {
 		return nil, err
 	}
-	*s = *connectToCluster(s.cluster, s.cluster.Others(leader)[0])
+	other := s.cluster.Others(leader)[0]
+	s.addr = other.Addr
+	s.redisCluster = other.RedisCluster
+	s.client = redis.NewClient(&redis.Options{Addr: other.Addr})
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
