@@ -26,6 +26,7 @@ type Group interface {
 type Admission struct {
 	limiter   *Limiter
 	group     Group
+	commands  *command.Table
 	estimator *command.Estimator
 
 	queue []Reservation // in the order of the proposals
@@ -44,7 +45,7 @@ type Reservation struct {
 
 // NewAdmission returns the Admission of a partition whose entries have these commands.
 func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission {
-	return &Admission{limiter: l, group: group, estimator: command.NewEstimator(commands)}
+	return &Admission{limiter: l, group: group, commands: commands, estimator: command.NewEstimator(commands)}
 }
 
 // NeedsEstimate reports whether a write to standalone partitions must pass Estimate and Limiter.Admit. A single short
