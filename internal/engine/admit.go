@@ -78,7 +78,7 @@ func (c *conn) checkSession(r *request.Request) error {
 		return nil
 	}
 	switch own, _ := r.Locate(c.plan.Slots); {
-	case !r.Repeatable, own < 0, len(r.Ops) > 0, !r.DeclaresWrite:
+	case !r.Repeatable, own < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:
 		return errPredecessor
 	case key.After >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor

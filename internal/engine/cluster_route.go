@@ -66,6 +66,10 @@ func (c *clusterConn) locate(r *request.Request) error {
 			return err
 		}
 	}
+	if c.plan.Partition == nil && r.AsksForJob { // a job without keys has joined a stream of partition 0
+		c.plan.Partition = c.engine.Partitions[0]
+		c.plan.Slot = 0
+	}
 	if c.plan.Partition == nil {
 		return nil
 	}

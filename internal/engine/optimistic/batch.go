@@ -126,7 +126,7 @@ func newBatch(e *Runner) *batch {
 	in := &ws.scriptInput
 	in.Elsewhere = ws.memory.outsideLua
 	in.Log = e.Running.log
-	in.Stopped = func() error { return e.Running.whyStop(b, b.scriptRun.Since) }
+	in.Stopped = func() error { return b.whyStopSince(b.scriptRun.Since) }
 	in.Elapsed = func() time.Duration {
 		ws.noteVaryingInput()
 		return e.Running.elapsed()

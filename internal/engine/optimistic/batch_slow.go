@@ -80,14 +80,19 @@ func (b *batch) whyStop() error {
 	if !b.runsLong() {
 		return nil
 	}
-	if j := b.ws.job; j.request.IsBundle() && j.readOnly && time.Since(b.jobBegan) > request.MaxBundleTime {
-		return command.ErrWorkLimit
-	}
-	err := b.runner.Running.whyStop(b, b.jobBegan)
+	err := b.whyStopSince(b.jobBegan)
 	if err == nil || endsAttempt(err) {
 		return err
 	}
 	return resp.Errf("%s", err)
+}
+
+// whyStopSince returns an error if the running job, or its script, which began at the given time, must stop.
+func (b *batch) whyStopSince(began time.Time) error {
+	if b.ws.job.request.IsBundle() && time.Since(b.jobBegan) > request.MaxBundleTime {
+		return command.ErrWorkLimit
+	}
+	return b.runner.Running.whyStop(b, began)
 }
 
 // endCommand implements supervisor. A reply can contain an element of a large collection, whose size no copy

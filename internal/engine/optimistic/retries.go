@@ -40,7 +40,8 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 	return e.AwaitBatches(p.Pending())
 }
 
-// mayStoreError reports whether a partition can store the error of a job for all attempts of its request.
+// mayStoreError reports whether a partition can store the error of a job for all attempts of its request. The
+// error of a bundle is never stored, so that its stream stops until the proxy has sent the commands one by one.
 func (b *batch) mayStoreError(j *job) bool {
-	return j.session != nil && !j.readOnly && b.committer.hasFixedPartition(j)
+	return j.session != nil && !j.readOnly && !j.request.IsBundle() && b.committer.hasFixedPartition(j)
 }

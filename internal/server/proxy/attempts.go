@@ -68,11 +68,15 @@ func (p *partitionRequest) begin() {
 		f.awaitTurn()
 		return
 	}
+	if f.writes == 0 && p.count == 0 && !f.next.continuesStream() && f.serial {
+		f.streamable = false // no request needs the stored reply of this read
+	}
 	p.setReplyLimit()
 	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
 	p.chooseNode(viaCoordinator)
 	expectsScripts := f.program != nil && f.mayStream() && f.conn.streamsScripts // as after the previous script
-	if viaCoordinator || f.hasStreamSuccessor() || expectsScripts {
+	isSerialBundle := f.serial && f.streamable && len(f.members) > 0
+	if viaCoordinator || f.hasStreamSuccessor() || expectsScripts || isSerialBundle {
 		p.chooseJobOrDirect()
 	}
 	if p.count > 0 {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -22,6 +23,10 @@ import (
 // partition stores their replies. So if the bundle is retried, its reads return the first replies, and cannot
 // see a write that came after them in the bundle.
 //
+// In the queue of a partition, only short reads and short writes can share a log entry. The bundle of a serial
+// connection (serial.go) runs as a job instead. So it takes any commands on any partitions, and also the scripts and
+// transactions that only read.
+//
 // A bundle accepts commands until it is sent: at the end of the current input (Flush), or when its predecessor
 // allows it. If the leader refuses the bundle, its commands are sent one by one, so that each gets the reply
 // that it would have got alone.
@@ -30,8 +35,12 @@ import (
 type bundle struct {
 	open    bool // further commands may be added until it is sent
 	members []*request.Reply
-	args    int // the number of arguments of VEGA EXEC
-	reads   int // the sum of readsOf for its commands
+	args    int        // the number of arguments of VEGA EXEC
+	reads   int        // the sum of arrival.reads for its commands
+	user    *auth.User // whose permissions apply to the scripts in it
+	// transactions has the commands of each transaction in the bundle, without their arguments. The key is the
+	// position of the transaction: 0 for the first request, 1 for the first member, and so on.
+	transactions map[int][]request.Command
 }
 
 const (
@@ -42,108 +51,186 @@ const (
 	maxBundledBytes = 64 << 10
 	// maxBundledReplies limits the expected replies of a bundle of reads, in bytes.
 	maxBundledReplies = 1 << 20
-	// envelopeArgs is the number of arguments before the first command: VEGA EXEC 0.
-	envelopeArgs = 3
 )
 
-// mayBundle reports whether a request may be in a bundle. Examples that may not: BLPOP, WATCH, and a write
-// whose reply can be large, such as LPOP with a count.
-func mayBundle(r *request.Request, to route) bool {
-	hasKnownKeys := to.scope >= 0 || to.crossPartition || to.joinedScripts
-	if r.Form != request.Single || !hasKnownKeys || r.AtLeader {
+// mayBundle reports whether a request may be in a bundle. Examples that may not: BLPOP, WATCH, and a script that
+// may write.
+func (c *ConnBackend) mayBundle(in *arrival) bool {
+	switch {
+	case in.shape == program: // a rejected bundle must have no effects, and a script cannot undo those of others
+		hasOwnOutcome := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
+		isShort := len(in.Commands) <= maxBundled && !slices.ContainsFunc(in.Commands, c.takesLongToCompile)
+		return in.serial && !hasOwnOutcome && isShort && in.IsPlainRead() && c.jobsTakeAnything()
+	case in.shape == message:
+		return false
+	case in.serial:
+		return true
+	case in.scope < 0 && !in.crossPartition, in.AtLeader, c.blocked != nil, in.FirstSpec().Role == command.RoleRefused:
 		return false
 	}
-	switch spec, args := r.FirstSpec(), r.Commands[0].Args; {
-	case spec.Wait != nil, spec.Role == command.RoleRefused:
-		return false
-	case spec.Kind == command.KindWrite:
-		// Writes that return data stay out, because the replies of one log entry share a size limit.
-		return r.Tracker == nil && !spec.NeedsLimits(args) && !r.Commands[0].ReturnsData()
-	default:
-		return spec.Kind == command.KindRead
-	}
+	// Long writes stay out, because the replies of one log entry share a size limit.
+	return !in.writes || (in.Tracker == nil && in.isShortWrite() && !in.crossPartition)
 }
 
-// readsOf returns the number of keys that a command would read in a log entry. It is above
-// request.MaxReadsInEntry if the command does not belong there.
-func readsOf(cmd *request.Command, to route) int {
+// readsOf returns the number of keys that a read would use in a log entry. It is above request.MaxReadsInEntry if
+// the command does not belong there.
+func readsOf(cmd *request.Command) int {
 	switch {
-	case cmd.Spec.Kind == command.KindWrite:
-		return 0
-	case to.crossPartition, cmd.Spec.IsLongRead():
+	case cmd.Spec.IsLongRead():
 		return request.MaxReadsInEntry + 1
 	case cmd.Spec.OneKey():
 		return 1
 	}
-	keys := cmd.Spec.KeysOf(cmd.Args)
+	keys := cmd.KeyList()
 	return keys.Len()
 }
 
-// addToBundle adds a command to the bundle at the end of its queue, and defers its reply. It returns
-// false if there is no open bundle, or the command would exceed one of its limits.
-func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
-	f := c.order.last[to.scope]
-	if f == nil || !f.open || f.parts[0].phase != unsent || f.level != levelOf(r) {
+// reads returns how much of a bundle's limits on reads the request uses.
+func (in *arrival) reads() int {
+	switch {
+	case in.isShortWrite():
+		return 0
+	case in.serial, in.shape != plain && in.shape != longRead:
+		return 1
+	}
+	return readsOf(&in.Commands[0])
+}
+
+// accepts reports whether a request fits into the bundle f, which is the last of its queue.
+func (f *forwardedRequest) accepts(in *arrival) bool {
+	c := f.conn
+	if !f.open || f.parts[0].phase != unsent || f.level != levelOf(in.Request) || f.serial != in.serial {
 		return false
 	}
-	cmd := &r.Commands[0]
-	req := &f.parts[0].req
-	size := len(req.Body)
-	for _, arg := range cmd.Args {
-		size += len(arg)
+	size := len(f.parts[0].req.Body)
+	for i := range in.Commands {
+		for _, arg := range in.Commands[i].Args {
+			size += len(arg)
+		}
 	}
 	count := len(f.members) + 2
-	reads := f.reads + readsOf(cmd, to)
-	writes := f.streamable || cmd.Spec.Kind == command.KindWrite
-	tooLargeForEntry := count > maxBundled || reads > request.MaxReadsInEntry ||
-		reads*c.window.Largest > maxBundledBytes
+	reads := f.reads + in.reads()
 	switch {
-	case size > maxBundledBytes, !c.order.writes.mayJoin(f, cmd.Spec):
+	case size > maxBundledBytes, f.serial && f.user != in.User:
 		return false
-	case !writes && count*c.window.Largest > maxBundledReplies:
+	case !f.streamable && !in.streams:
+		return count*c.window.Largest <= maxBundledReplies
+	case count > maxBundled, reads*c.window.Largest > maxBundledBytes:
 		return false
-	case writes && tooLargeForEntry:
+	case !f.serial:
+		return reads <= request.MaxReadsInEntry
+	case f.onlyShortWrites && in.isShortWrite() && len(f.marked)+len(f.probeKeys)+len(c.atRisk) == 0:
+		return true
+	}
+	return c.order.serial.wrote && (in.writes || in.streams) && c.jobsTakeAnything()
+}
+
+// addToBundle adds a request to the bundle at the end of its queue, and defers its reply. It returns
+// false if there is no open bundle, or the request would exceed one of its limits.
+func (c *ConnBackend) addToBundle(in *arrival) bool {
+	f := c.order.last[in.scope]
+	if f == nil || !f.accepts(in) {
 		return false
-	case writes:
-		f.streamable = true
+	}
+	req := &f.parts[0].req
+	f.streamable = f.streamable || in.streams
+	if in.writes || in.shape == program {
 		req.OpFlags &^= wire.CommandReads
 		req.Flags &^= wire.FlagConsistency
 	}
-	f.reads = reads
-	if r.Tracker != nil {
-		r.TrackReads()
+	if in.Tracker != nil {
+		in.TrackReads()
+	}
+	if in.serial {
+		f.extend(in)
 	}
 
-	size = len(req.Body)
+	size := len(req.Body)
 	if len(f.members) == 0 {
 		f.beginEnvelope()
 	}
-	req.Body = f.appendCommand(req.Body, cmd.Args)
-	wire.FinishCommand(req.Body, 0, f.args)
+	f.members = append(f.members, c.client.Defer())
+	f.appendRequest(in.Request)
 	f.bytes += len(req.Body) - size
 	c.pendingBytes += len(req.Body) - size
-	f.members = append(f.members, c.client.Defer())
 	if len(c.atRisk) > 0 {
 		f.marked = append(f.marked, len(f.members))
 	}
-	if to.scope >= 0 {
-		c.order.writes.add(f, cmd.Spec, cmd.Spec.Kind == command.KindWrite)
-	}
+	c.order.note(f, in)
 	return true
 }
 
-// beginEnvelope wraps the first command in VEGA EXEC, when a second command joins it.
+// extend adapts the route of a serial bundle to a new member.
+func (f *forwardedRequest) extend(in *arrival) {
+	if f.partition == AnyPartition {
+		f.partition = in.partition
+		f.parts[0].partition = in.partition
+	}
+	elsewhere := in.partition != AnyPartition && in.partition != f.partition
+	f.crossPartition = f.crossPartition || in.crossPartition || elsewhere
+	f.onePartition = f.onePartition && in.onePartition && !elsewhere
+	f.ownDeadline = f.ownDeadline || in.shape == program
+	if len(f.probeKeys) > 0 { // the coordinator checks a bundle for blocked clients
+		f.probeKeys = nil
+		f.onWorker = false
+		f.marked = []int{0}
+	}
+	if (f.streamable && !in.isShortWrite()) || in.shape == program {
+		f.conn.window.Widen() // the node limits the replies of the whole bundle
+	}
+}
+
+// beginEnvelope wraps the first request in VEGA EXEC, when a second one joins it.
 func (f *forwardedRequest) beginEnvelope() {
 	req := &f.parts[0].req
-	var buffer [8][]byte
-	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // cannot fail: this process has encoded them
-	body := wire.BeginCommand(req.Body[:0], uint8(f.proto))
-	for _, arg := range [envelopeArgs]string{"vega", request.BundleName, "0"} {
-		body = wire.AppendSized(body, arg)
+	var first request.Request
+	if f.program != nil {
+		first = f.program.Request
+		f.spareProgram = f.program
+		f.program = nil
+	} else {
+		var buffer [8][]byte
+		args, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // cannot fail: this process has encoded them
+		first.Commands = []request.Command{{Args: args}}
 	}
-	f.args = envelopeArgs
-	req.Body = f.appendCommand(body, first)
+	head := envelopeHead
+	if f.serial && f.user != nil {
+		head = request.WrapRights(f.user, f.conn.address, head)
+	}
+	req.Body = wire.AppendCommand(req.Body[:0], uint8(f.proto), head)
+	f.args = len(head)
+	f.appendRequest(&first)
 	f.complete = completeBundle
+}
+
+// envelopeHead has the arguments before the first command of a bundle. Read only.
+var envelopeHead = resp.Args("vega", request.BundleName, "0")
+
+// appendRequest appends the commands of the bundle's newest request to its body.
+func (f *forwardedRequest) appendRequest(r *request.Request) {
+	commands := r.Commands
+	if spec := r.FirstSpec(); r.Form != request.Single || (spec != nil && spec.IsScript()) {
+		commands = slices.Clone(commands)
+		for _, cmd := range commands {
+			f.conn.rememberSource(cmd)
+		}
+		f.conn.addSources(commands) // after a NOSCRIPT, the other commands would already have run
+	}
+	req := &f.parts[0].req
+	for i := range commands {
+		req.Body = f.appendCommand(req.Body, commands[i].Args)
+	}
+	wire.FinishCommand(req.Body, 0, f.args)
+	if r.Form == request.Single {
+		return
+	}
+	for i := range commands {
+		commands[i].Args = nil
+	}
+	if f.transactions == nil {
+		f.transactions = map[int][]request.Command{}
+	}
+	f.transactions[len(f.members)] = commands
 }
 
 // appendCommand appends a command to the body of the transaction.
@@ -183,14 +270,14 @@ func (p *partitionRequest) refusedAsBundle() bool {
 		return false
 	case !p.executed():
 		return !p.failedTransiently() && !isRedirect(p.reply.Status)
-	case p.req.Writes():
+	case p.parent.writes != 0, p.req.OpFlags&wire.CommandJob != 0:
 		return false
 	}
 	inReply := func(text []byte) bool { return bytes.Contains(p.reply.Body, text) }
 	return request.ErrorCode(p.reply.Body) != "" || slices.ContainsFunc(sharedLimits, inReply)
 }
 
-// unbundle replaces a refused bundle, which is the first of its queue, with one request for each command.
+// unbundle replaces a rejected bundle, which is the first of its queue, with the requests that it consists of.
 func (f *forwardedRequest) unbundle() {
 	c := f.conn
 	p := &f.parts[0]
@@ -199,32 +286,29 @@ func (f *forwardedRequest) unbundle() {
 	envelope, _ := c.commandOf(p.req.Body, nil)
 	r := request.Request{Commands: []request.Command{envelope}}
 	_ = r.Unwrap(c.proxy.Commands, c.proxy.Users)
-	r.Form = request.Single
-	r.Level = f.level
-	r.LevelArg = p.req.ConsistencyArg
+	r.Caller = request.Caller{User: f.user, Level: f.level, LevelArg: p.req.ConsistencyArg}
 	commands := r.Commands
 	for i, later := range slices.Backward(slices.Insert(f.members, 0, f.clientReply)) {
-		r.Commands = commands[i : i+1]
-		piece := c.newRequestFor(later, 1)
-		piece.route = routeOf(&r, c.Slots())
-		piece.scope = f.scope
-		piece.parts[0].setCommand(&r, piece.partition, commands[i].Args)
-		setConsistency(&r, &piece.parts[0].req)
-		piece.level = f.level
+		r.Form = request.Single
+		if f.transactions[i] != nil {
+			r.Form = request.Transaction
+		}
+		start := len(commands) - max(len(f.transactions[i]), 1)
+		r.Commands = commands[start:]
+		commands = commands[:start]
+
+		to := routeOf(&r, c.Slots())
+		to.onePartition = to.scope >= 0
+		to.scope = f.scope
+		piece := c.encode(&r, to, c.Slots(), later)
+		piece.streamable = false // the same limit would probably reject its successors
 		piece.share = f.share
-		piece.isRESP = true
 		piece.skipped = f.skipped
-		piece.complete = completeWithReply
-		piece.wave = f.wave
 		piece.writes = f.writes
-		piece.onlyShortWrites = commands[i].Spec.Kind == command.KindWrite
-		if i == len(commands)-1 {
-			c.order.writes.replace(f, piece)
-		}
+		piece.onlyShortWrites = r.MayWrite() && shapeOf(&r) < longRead
 		if slices.Contains(f.marked, i) {
-			piece.marked = []int{0}
+			piece.protectKeys(request.CloneArgs(slices.Collect(r.Keys())))
 		}
-		piece.countBytes()
 		c.order.insertAfter(f, piece)
 	}
 	c.pendingBytes -= f.bytes
@@ -232,20 +316,35 @@ func (f *forwardedRequest) unbundle() {
 	f.recycle()
 }
 
-// completeBundle gives each command its reply. After a failure, all get the same error.
+// completeBundle gives each request its reply. After a failure, all get the same error.
 func completeBundle(f *forwardedRequest) {
 	var buffer [maxBundled][]byte
-	replies := divideReply(buffer[:0], f.parts[0].replyInRESP(), 1+len(f.members))
-	for i, member := range f.members {
-		setReply(member.W, replies[1+i])
+	count := 1 + len(f.members)
+	for _, commands := range f.transactions {
+		count += len(commands) - 1
 	}
-	setReply(f.clientReply.W, replies[0]) // set last, because its buffer may hold all replies
+	replies, executed := divideReply(buffer[:0], f.parts[0].replyInRESP(), count)
+	for i := len(f.members); i >= 0; i-- { // backwards, because the first buffer may hold all replies
+		commands := f.transactions[i]
+		start := len(replies) - max(len(commands), 1)
+		reply := replies[start]
+		if commands != nil && executed {
+			f.conn.countCalls(commands, replies[start:])
+			reply = request.Array(replies[start:])
+		}
+		replies = replies[:start]
+		if i > 0 {
+			setReply(f.members[i-1].W, reply)
+		} else {
+			setReply(f.clientReply.W, reply)
+		}
+	}
 }
 
 var errBundleReply = []byte("-ERR a node sent an invalid reply\r\n")
 
 // divideReply appends the n elements of an array to dst, or n times an error.
-func divideReply(dst [][]byte, reply []byte, n int) [][]byte {
+func divideReply(dst [][]byte, reply []byte, n int) (replies [][]byte, executed bool) {
 	head, rest, ok := resp.CutReply(reply)
 	ok = ok && head.Kind == '*' && head.Following() == n
 	for ok && len(dst) < n {
@@ -254,10 +353,10 @@ func divideReply(dst [][]byte, reply []byte, n int) [][]byte {
 		dst = append(dst, element)
 	}
 	if ok {
-		return dst
+		return dst, true
 	}
 	if head.Kind != '-' {
 		reply = errBundleReply
 	}
-	return slices.Repeat([][]byte{reply}, n)
+	return slices.Repeat([][]byte{reply}, n), false
 }

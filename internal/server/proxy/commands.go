@@ -13,84 +13,135 @@ import (
 )
 
 // forwardCommands sends the request of a RESP client to the partitions of its keys. The request joins an open bundle
-// if it can. Otherwise it becomes a forwardedRequest at the end of its scope's queue.
-func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) {
+// if it can. Otherwise it becomes a forwardedRequest at the end of its scope's queue. The result is false if the
+// request has to wait for the pending ones instead: see stalls.
+func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) (accepted bool) {
 	failed := &c.order.failed
 	followsFailure := failed.includes(to.scope) || (to.scope >= 0 && failed.writes.hasOther(r.FirstSpec().Pushes))
-	short := !followsFailure && mayBundle(r, to)
-	isShortWrite := short && r.FirstSpec().Kind == command.KindWrite
-	if isShortWrite {
+	in := arrival{Request: r, route: to, shape: shapeOf(r), writes: r.MayWrite()}
+	in.streams = in.writes || (to.serial && c.streamsRead(r))
+	bundles := !followsFailure && c.mayBundle(&in)
+	if bundles && in.isShortWrite() {
 		// The reply is short, so the write does not count against the window.
 		c.window.Widen()
 	}
-	needsProbe := to.crossPartition && len(c.atRisk) > 0 // see protectKeys
-	bundles := short && !to.joinedScripts && !needsProbe
-	if bundles && c.addToBundle(r, to) {
-		return
+	if bundles && c.addToBundle(&in) {
+		return true
+	}
+	if c.stalls(r, to, in.shape) {
+		return false
 	}
 
-	// Encode the request.
-	var f *forwardedRequest
-	if r.Form == request.Single && !r.FirstSpec().IsScript() {
-		f = c.newCommand(r, to, slots)
-	} else {
-		f = c.newProgram(r, to)
+	// Encode the request. A job without keys can be part of a stream only if a fixed partition stores its reply.
+	hasPredecessor := c.order.last[to.scope] != nil && in.streams && to.serial && c.jobsTakeAnything()
+	pinned := to.partition == AnyPartition && (hasPredecessor || in.shape == message)
+	if pinned {
+		to.partition = 0
+	}
+	f := c.encode(r, to, slots, c.client.Defer())
+	if pinned {
+		f.parts[0].req.OpFlags |= wire.CommandJob
 	}
 	if r.Tracker != nil {
 		f.track(r)
 	}
-	for i := range f.parts {
-		setConsistency(r, &f.parts[i].req)
-	}
-	f.level = levelOf(r)
 	if f.level != wire.SessionReads {
 		c.sessionIndexes = nil // they would miss the index of this request
 	}
-
-	// Count it against the connection's limits.
 	if !r.AtLeader && f.waiter == nil { // WATCH has short replies, and a blocking command is never in a pipeline
 		f.replyAllowance = c.newAllowance()
 	}
-	f.countBytes()
 
 	// Put it into its queue.
-	f.route = to
-	f.isRESP = true
 	f.skipped = followsFailure && f.parts[0].req.Writes()
-	f.streamable = f.streamable || to.joinedScripts
+	if to.serial && (in.streams || bundles) {
+		f.streamable = in.streams
+	}
 	f.protectKeys(c.atRisk)
 	c.order.add(f)
-	if to.scope >= 0 {
-		c.order.writes.add(f, r.FirstSpec(), isShortWrite)
+	if to.scope == allPartitions && f.prev == nil {
+		c.order.hasJobs = false
 	}
-	if to.scope == allPartitions {
-		followsJobs := c.order.hasJobs && f.prev != nil
-		c.order.hasJobs = followsJobs || slices.ContainsFunc(r.Commands, needsJob)
-	}
+	f.plain = true
+	f.onlyShortWrites = bundles
+	c.order.note(f, &in)
 
 	// Send it now, or at the end of the input if later commands may join its bundle or its stream.
-	if bundles {
-		f.open = true
-		f.reads = readsOf(&r.Commands[0], to)
-	}
+	f.open = bundles && !pinned
 	if bundles || f.program != nil {
 		c.unsent = append(c.unsent, f)
 	} else {
 		f.sendIfAllowed()
 	}
+	return true
+}
+
+// arrival is a request of a RESP client on its way into a queue.
+type arrival struct {
+	*request.Request
+	route
+	shape   shape
+	writes  bool
+	streams bool // it needs a log entry, either as a write or because of streamsRead
+}
+
+func (in *arrival) isShortWrite() bool { return in.writes && in.shape < longRead }
+
+// note records an arrival that has become f, or a member of its bundle.
+func (o *order) note(f *forwardedRequest, in *arrival) {
+	f.plain = f.plain && in.shape == plain
+	f.onlyShortWrites = f.onlyShortWrites && in.isShortWrite()
+	f.reads += in.reads()
+	if f.scope == allPartitions && !o.hasJobs {
+		// Only writes are always encoded directly as a log entry, and only a job limits the replies of long ones.
+		needsJob := func(cmd request.Command) bool { return cmd.Spec.Kind != command.KindWrite }
+		o.hasJobs = in.shape == longWrite || slices.ContainsFunc(in.Commands, needsJob)
+	}
+	if !in.writes {
+		return
+	}
+	kind := in.FirstSpec().Pushes
+	f.writes |= 1 << kind
+	o.serial.wrote = o.serial.wrote || !f.skipped
+	if f.scope >= 0 {
+		o.noteWrite(kind, f.scope)
+	} else if f.scope == allPartitions {
+		o.serial.lastWrite = f
+	}
+}
+
+// encode returns the forwardedRequest of a RESP client's request, whose reply is later.
+func (c *ConnBackend) encode(r *request.Request, to route, slots *ring.Table, later *request.Reply) *forwardedRequest {
+	var f *forwardedRequest
+	if r.Form == request.Single && !r.FirstSpec().IsScript() && !r.FirstSpec().Has(command.Publishes) {
+		f = c.newCommand(r, to, slots, later)
+	} else {
+		f = c.newProgram(r, to, later)
+	}
+	for i := range f.parts {
+		setConsistency(r, &f.parts[i].req)
+	}
+	f.level = levelOf(r)
+	f.route = to
+	f.isRESP = true
+	f.user = r.User
+	f.countBytes()
+	return f
 }
 
 // newCommand returns the forwardedRequest of one command.
-func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table) *forwardedRequest {
+func (c *ConnBackend) newCommand(
+	r *request.Request, to route, slots *ring.Table, later *request.Reply,
+) *forwardedRequest {
 	if to.crossPartition && r.AtLeader { // WATCH needs each key's version from that key's leader
-		return c.newDivided(r, slots)
+		return c.newDivided(r, slots, later)
 	}
 	spec := r.FirstSpec()
 	args := r.Commands[0].Args
 	if spec.IsSearch() {
 		args = r.WrapSearch(c.address)
 	}
-	f := c.newForwardedRequest(1)
+	f := c.newForwardedRequest(later, 1)
 	f.parts[0].setCommand(r, max(to.partition, 0), args)
 	f.complete = hidingArguments(r, completeWithReply)
 	if spec.Has(command.QueriesIndex) {
@@ -140,14 +191,18 @@ func completeQuery(f *forwardedRequest) {
 	completeWithReply(f)
 }
 
-// newProgram returns the forwardedRequest of a script or transaction.
-func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest {
-	f := c.newForwardedRequest(1)
+// newProgram returns the forwardedRequest of a script, a transaction or a PUBLISH.
+func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Reply) *forwardedRequest {
+	f := c.newForwardedRequest(later, 1)
 	f.program = f.spareProgram
 	if f.program == nil {
 		f.program = new(request.Copy)
 	}
 	f.program.Set(r)
+	isScript := r.Form == request.Single && r.FirstSpec().IsScript()
+	if r.Form == request.Single && !isScript { // a node runs a command without keys as a job only in a transaction
+		f.program.Form = request.Transaction
+	}
 	p := &f.parts[0]
 	p.partition = to.partition
 	p.req.Op = wire.OpCommand
@@ -165,7 +220,6 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 		}
 	}
 	f.encodeProgram()
-	isScript := r.Form == request.Single
 	f.streamable = isScript || (!r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob))
 	if to.crossPartition {
 		f.markCrossPartition(r)
@@ -175,10 +229,14 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 		return f
 	}
 
+	c.window.Widen() // for the short reply to MULTI or PUBLISH
+	if r.Form == request.Single {
+		f.complete = completeBundle
+		return f
+	}
 	for _, cmd := range r.Commands {
 		c.client.Audit(&r.Caller, cmd.Spec, cmd.Args)
 	}
-	c.window.Widen() // for the reply to MULTI
 	f.complete = completeTransaction
 	return f
 }
@@ -216,7 +274,9 @@ func (p *partitionRequest) addMissingSource() bool {
 // selectsDatabase reports whether a transaction needs a SELECT in front. Keys carry their database as a prefix,
 // but a command without keys, such as DBSIZE, does not tell another node its database.
 func selectsDatabase(r *request.Request) bool {
-	keyless := func(c request.Command) bool { return c.Spec.Kind == command.KindServer }
+	keyless := func(c request.Command) bool {
+		return c.Spec.Kind == command.KindServer && !c.Spec.Has(command.Publishes)
+	}
 	return r.Database != 0 && slices.ContainsFunc(r.Commands, keyless)
 }
 
@@ -233,10 +293,17 @@ func completeTransaction(f *forwardedRequest) {
 		replies = replies[added:]
 		reply = request.Array(replies)
 	}
-	for i := 0; executed && i < len(replies); i++ {
-		f.conn.client.CountCalls(r.Commands[i].Spec, 1, request.CountError(replies[i]), replies[i], false)
+	if executed {
+		f.conn.countCalls(r.Commands, replies)
 	}
 	setReply(f.clientReply.W, reply)
+}
+
+// countCalls adds the commands of a transaction to the statistics.
+func (c *ConnBackend) countCalls(commands []request.Command, replies [][]byte) {
+	for i, reply := range replies {
+		c.client.CountCalls(commands[i].Spec, 1, request.CountError(reply), reply, false)
+	}
 }
 
 // rememberSource stores the script of an EVAL here, too. A later EVALSHA may go to a node that has not

@@ -184,7 +184,9 @@ func (c *ConnBackend) startForwarding(
 	if !r.Ordered() {
 		return c.forwardFrame(r, slots, out)
 	}
+	c.forgetOldPipeline()
 	to := routeOf(r, slots)
+	to.onePartition = to.scope >= 0
 	if r.Form == request.Single && r.FirstSpec().Has(command.QueriesIndex) {
 		// Like any read across partitions, a query runs on this node. A router spreads its clients over the leaders.
 		to.partition = int(c.clientLane) % slots.Len()
@@ -197,15 +199,16 @@ func (c *ConnBackend) startForwarding(
 	default:
 		c.client.State().Written = ring.AllSlots
 	}
-	c.joinScriptStream(r, &to)
+	c.serialize(r, &to)
 	switch {
-	case !c.mayEnter(to.scope, slots):
-		return false, request.ErrProxyWaits // the front end repeats it after the earlier replies
-	case r.Form == request.Single && r.FirstSpec().Kind == command.KindServer:
+	case !c.mayEnter(r, to.scope, slots):
+	case to.scope == exclusive && r.Form == request.Single && r.FirstSpec().Kind == command.KindServer:
 		return c.forwardKeyspace(r, to, slots)
+	case c.forwardCommands(r, to, slots):
+		return true, nil
 	}
-	c.forwardCommands(r, to, slots)
-	return true, nil
+	c.order.serial.stalled = true
+	return false, request.ErrProxyWaits // the front end submits it again after the earlier replies
 }
 
 // post hands a partition request back to the connection's goroutine, which continues in receive. It is safe for

@@ -59,7 +59,7 @@ const atCoordinator = ring.Slots
 func (p *partitionRequest) destination() int {
 	f := p.parent
 	c := f.conn
-	flagged := p.goesToCoordinator() && !p.viaCoordinator
+	flagged := (p.goesToCoordinator() && !p.viaCoordinator) || (f.crossPartition && f.streamable)
 	if flagged || (f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs)) {
 		return atCoordinator
 	}

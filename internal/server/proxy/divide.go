@@ -10,7 +10,7 @@ import (
 
 // newDivided returns the forwardedRequest of a WATCH with keys in several partitions. It asks the leader of each
 // key for its version, with one VEGA VERSION for each partition.
-func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table) *forwardedRequest {
+func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, later *request.Reply) *forwardedRequest {
 	cmd := &r.Commands[0]
 	name := cmd.Args[:cmd.Spec.FirstKey]
 	keys := cmd.Args[cmd.Spec.FirstKey:]
@@ -19,7 +19,7 @@ func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table) *forward
 		partition := slots.Of(key)
 		indexes[partition] = append(indexes[partition], i)
 	}
-	f := c.newForwardedRequest(len(indexes))
+	f := c.newForwardedRequest(later, len(indexes))
 	for i, partition := range slices.Sorted(maps.Keys(indexes)) {
 		args := slices.Clone(name)
 		for _, at := range indexes[partition] {

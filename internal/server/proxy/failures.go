@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -12,6 +13,14 @@ import (
 // errSkipped is the reply to a command that follows a failed one in its scope. Never change it.
 var errSkipped = wire.NewError(wire.Unavailable,
 	"an earlier command of this pipeline has failed, so this one was not executed")
+
+// kindSet has a bit for each command.PushKind.
+type kindSet uint8
+
+// hasOther reports whether a write of this kind is a push that must follow a write of the set.
+func (s kindSet) hasOther(kind command.PushKind) bool {
+	return kind != command.NoPush && s&^(1<<kind) != 0
+}
 
 // failedScopes has the scopes in which a write has failed while more input was unread. That input was
 // sent before the client could know of the failure.
@@ -45,11 +54,15 @@ func (c *ConnBackend) CheckEarlierWrites() error {
 	return nil
 }
 
-// forgetOldPipeline resets the failed scopes and order.serial when the client's pipeline has ended.
+// forgetOldPipeline resets the failed scopes when the client's pipeline has ended, and the serial state when the
+// connection has been idle.
 func (c *ConnBackend) forgetOldPipeline() {
-	if now := c.client.State().Pipelines.Load(); c.order.failed.pipeline != now {
+	state := c.client.State()
+	if now := state.Pipelines.Load(); c.order.failed.pipeline != now {
 		c.order.failed = failedScopes{pipeline: now}
-		c.order.serial = 0
+	}
+	if c.pending == 0 && state.Unread.Load() == 0 {
+		c.order.serial = serialState{}
 	}
 }
 
@@ -80,9 +93,7 @@ func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
 	if f.next != nil {
 		f.next.skipped = true
 	}
-	for _, later := range f.dependents {
-		later.skipped = true
-	}
+	c.order.serial = serialState{}
 	if !f.parts[0].req.Writes() || c.client.State().Unread.Load() == 0 {
 		return
 	}

@@ -74,7 +74,7 @@ func (p *partitionRequest) isForThisNode() bool {
 // fails the test of the flags, which is intended, because only the leader can give a version to an absent key.
 func (p *partitionRequest) suitsFollower() bool {
 	f := p.parent
-	return p.req.OpFlags&^wire.CommandUsedKeys == wire.CommandReads && f.scope >= 0 && f.level <= wire.Lease
+	return p.req.OpFlags&^wire.CommandUsedKeys == wire.CommandReads && f.onePartition && f.level <= wire.Lease
 }
 
 // executeLocally is Client.Send for a request that isForThisNode: a function call instead of a round trip.

@@ -1,11 +1,8 @@
 package proxy
 
 import (
-	"slices"
-
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -15,14 +12,9 @@ import (
 //	SET a 1; GET c; SET b 1     partition 1: SET a, SET b     partition 2: GET c
 //
 // A request is sent when its predecessor has its reply, or earlier if the partition can keep their order
-// (stream.go). Only the queues of different partitions are in progress together, and a push also waits for
-// some of those (dependencies.go).
-//
-// A script may use any partition. So a command would have to wait for the replies of the scripts before it, and
-// the next script for the reply of the command. To avoid these round trips, a few commands join the queue of
-// the scripts:
-//
-//	EVAL ...; SET a 1; EVAL ...     all partitions: EVAL, SET a, EVAL
+// (stream.go). Only the queues of different partitions are in progress together. A request that must follow the
+// requests of other queues stops the connection until they have their replies (mayEnter). The rule in serial.go
+// keeps such waits from adding up.
 
 // scope is the number of a partition, or one of the constants below.
 type scope int
@@ -42,8 +34,10 @@ type route struct {
 	partition      int  // of its first key; AnyPartition: it has none
 	crossPartition bool // it names keys of other partitions, too
 	scope          scope
-	// joinedScripts is set if the scope is allPartitions only because of joinScriptStream.
-	joinedScripts bool
+	// serial is set if the rule in serial.go applies to the request. Its scope is allPartitions then.
+	serial bool
+	// onePartition is set if the request can use only keys of its partition, whatever its scope is.
+	onePartition bool
 }
 
 // routeOf returns the route of a RESP client's request. It uses only the command's Spec, never its name.
@@ -68,7 +62,7 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	switch {
 	case onData && !to.crossPartition && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
 		to.scope = scope(to.partition)
-	case onData, spec.IsScript():
+	case onData, spec.IsScript(), spec.Has(command.Publishes):
 		to.scope = allPartitions
 	}
 	return to
@@ -82,88 +76,54 @@ type order struct {
 	// different number means that a split has happened.
 	partitions int
 	failed     failedScopes
-	writes     pendingWrites
-	// serial is the number of further writes of this pipeline that go to the coordinator: see maxWaves.
-	serial int
-
-	// joined counts the consecutive requests that joinScriptStream has added to the queue of allPartitions.
-	joined int
-	// hasJobs is set if that queue has had a request that needs a job, since it was last empty.
+	// written has, for each kind of write, the partitions that have got one since no request was pending: 0 for
+	// none, the number of a single partition plus one, or severalPartitions.
+	written [command.PushKinds]scope
+	serial  serialState
+	// hasJobs is set if the queue of allPartitions has had a request that needs a job, since it was last empty.
 	hasJobs bool
 }
 
-// maxJoined limits order.joined. Without a limit, one script would keep all later commands of a busy
-// connection out of their bundles.
-const maxJoined = 16
+const severalPartitions scope = -1
 
-// In RPUSH a 1; EXPIRE a 9; RPUSH b 1; EXPIRE b 9, each pair waits for the previous one, which costs a round trip.
-// After maxWaves of these, the next serialCommands of the pipeline count as writes across partitions. The
-// coordinator commits whole bundles of those.
-const (
-	maxWaves       = 8
-	serialCommands = 4096
-)
+// noteWrite records a write in the queue of a partition.
+func (o *order) noteWrite(kind command.PushKind, s scope) {
+	if w := &o.written[kind]; *w == 0 {
+		*w = s + 1
+	} else if *w != s+1 {
+		*w = severalPartitions
+	}
+}
 
-// continuesSerially reports whether a request joins the queue of allPartitions because of maxWaves.
-func (c *ConnBackend) continuesSerially(r *request.Request, to *route) bool {
-	o := &c.order
-	c.forgetOldPipeline()
-	if to.scope < 0 || r.FirstSpec().Kind != command.KindWrite || r.FirstSpec().Wait != nil || r.Tracker != nil {
+// pushMustWait reports whether a command in the queue of a partition is a push that must wait for other partitions.
+// A push can hand work to another client, which then expects the connection's earlier writes of other kinds, as in
+// SET job:1 data; LPUSH queue 1.
+func (o *order) pushMustWait(push command.PushKind, s scope) bool {
+	if push == command.NoPush {
 		return false
 	}
-	if o.writes.newestWave-o.writes.finishedWave > maxWaves {
-		o.serial = serialCommands
+	for kind, w := range o.written {
+		if command.PushKind(kind) != push && w != 0 && w != s+1 {
+			return true
+		}
 	}
-	o.serial = max(o.serial-1, 0)
-	return o.serial > 0 && !differsInJob(r.Commands[0])
+	return false
 }
-
-// joinScriptStream changes the scope of a command to allPartitions, if a stream of scripts or transactions is
-// in progress. The command then need not wait for the end of that stream.
-func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
-	o := &c.order
-	if c.continuesSerially(r, to) {
-		o.joined = 0
-		to.scope = allPartitions
-		to.crossPartition = true
-		return
-	}
-	last := o.last[allPartitions]
-	if last == nil || !last.mayStream() || to.scope == exclusive || r.Tracker != nil {
-		o.joined = 0
-		return
-	}
-	reads := r.OnlyReads()
-	switch {
-	case to.scope == allPartitions && !reads:
-		o.joined = 0
-	case o.joined == maxJoined, slices.ContainsFunc(r.Commands, differsInJob):
-	case reads && c.window.Largest > command.SmallReplyBytes:
-		// A large reply is not stored, so no request could follow it.
-	case reads && r.Level >= wire.Bounded: // it needs no leader, so it must not fail with the stream
-	default:
-		o.joined++
-		to.scope = allPartitions
-		to.joinedScripts = true
-	}
-}
-
-// differsInJob reports whether a command must not share a batch with earlier requests. VEGA VERSION would
-// not see their writes, and a job cannot execute some other subcommands of VEGA.
-func differsInJob(cmd request.Command) bool { return cmd.Spec.Has(command.Unbatched) }
-
-// needsJob reports whether the engine may have to run a command as a job (package engine/optimistic). Only a
-// plain write is always encoded directly as a log entry.
-func needsJob(cmd request.Command) bool { return cmd.Spec.Kind != command.KindWrite }
 
 // mayEnter reports whether a request may begin now. Otherwise it must wait for the replies to all earlier
 // requests, because they may use the same keys in another queue. Examples: an EVAL after a SET, or any request
 // after a split, which has moved some keys into another scope.
-func (c *ConnBackend) mayEnter(s scope, slots *ring.Table) bool {
+func (c *ConnBackend) mayEnter(r *request.Request, s scope, slots *ring.Table) bool {
 	o := &c.order
 	sameKind := s != exclusive && min(s, 0) == min(o.newest, 0)
 	split := slots.Len() != o.partitions
-	if c.pending > 0 && (split || !sameKind) {
+	switch {
+	case c.pending == 0:
+		clear(o.written[:])
+	case split, !sameKind:
+		return false
+	case s >= 0 && o.pushMustWait(r.FirstSpec().Pushes, s):
+		o.serial.begin(serialCommands)
 		return false
 	}
 	if split && o.failed.includes(allPartitions) {
@@ -198,6 +158,9 @@ func (o *order) insertAfter(prev, f *forwardedRequest) {
 
 // remove removes the first request of a queue, and returns the next one or nil.
 func (o *order) remove(f *forwardedRequest) (next *forwardedRequest) {
+	if o.serial.lastWrite == f {
+		o.serial.lastWrite = nil
+	}
 	if f.next != nil {
 		f.next.prev = nil
 	} else if o.last[f.scope] == f {

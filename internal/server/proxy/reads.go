@@ -31,6 +31,9 @@ func (run *readRun) interrupt() {
 // the replies to the writes, and then take the shortcut.
 const maxForwardedRun = request.MaxReadsInEntry
 
+// maxLocalWaits limits how often a pipeline waits in that way.
+const maxLocalWaits = 2
+
 // tryLocalRead executes a read immediately, or makes it wait with an error in out. It returns false if the request
 // must be forwarded.
 func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (handled bool) {
@@ -49,6 +52,7 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 	}
 
 	run.inInput = true
+	serial := &c.order.serial
 	if c.pending == 0 && !run.mixed {
 		run.length = 0
 		if node.TryRead(r, out) {
@@ -69,9 +73,10 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 	if run.length >= maxForwardedRun {
 		run.mixed = false
 	}
-	if run.length <= maxForwardedRun || c.pending == 0 {
+	if run.length <= maxForwardedRun || c.pending == 0 || serial.localWaits >= maxLocalWaits {
 		return false
 	}
+	serial.localWaits++
 	out.Err = request.ErrProxyWaits // the front end repeats it after the earlier replies
 	return true
 }

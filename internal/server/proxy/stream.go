@@ -68,7 +68,7 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	if !f.continuesStream() || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
-	if f.awaited > 0 || !prev.firstRefusal.IsZero() { // see dependencies.go and handover.go
+	if !prev.firstRefusal.IsZero() { // see handover.go
 		return false
 	}
 	before := &prev.parts[0]

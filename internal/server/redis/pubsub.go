@@ -94,6 +94,10 @@ func resetPubSub(s *frontEnd) {
 
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
+		if s.serializesMessage() {
+			handleOnBackend(s, cmd)
+			return
+		}
 		if !s.shared.HasProxy() {
 			s.out.Count(s.shared.Hub.Publish(kind, cmd.args[1], cmd.args[2], s.conn.Gate.Until))
 			return

@@ -176,19 +176,6 @@ func (t *transaction) enqueue(spec *command.Spec, args [][]byte) {
 	t.queue = append(t.queue, request.Command{Spec: spec, Args: args})
 }
 
-// mayOverlap reports whether a command is a MULTI or EXEC that need not wait for the replies to earlier
-// requests. The proxy keeps the order of a transaction, if it executes all of it.
-func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
-	t := &s.transaction
-	switch {
-	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
-		return false
-	case !t.open:
-		return spec.Tag == command.TagMulti
-	}
-	return spec.Tag == command.TagExec && !t.broken && len(t.queue) > 0 && t.keyless+len(t.watched) == 0
-}
-
 func handleMulti(s *frontEnd, cmd call) {
 	if s.transaction.open {
 		s.out.Error(errNestedMulti)

@@ -1,0 +1,60 @@
+package redis
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// A handler normally waits for the replies to all earlier requests. In a cluster that costs a round trip, so the
+// commands that applications send between their reads and writes do not wait.
+
+// mayOverlap reports whether the handler of a command may run while earlier requests are pending.
+func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
+	t := &s.transaction
+	queue := &s.conn.Queue
+	switch {
+	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
+		return false
+	case isImmediate(spec):
+		return queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
+	case spec.Has(command.Publishes):
+		return s.serializesMessage()
+	case !t.open:
+		return spec.Tag == command.TagMulti
+	}
+	// The proxy keeps the order of a transaction, if it executes all of it.
+	return spec.Tag == command.TagExec && !t.broken && len(t.queue) > 0 && t.keyless+len(t.watched) == 0
+}
+
+// serializesMessage reports whether a PUBLISH goes to the proxy, which keeps it behind the connection's writes.
+func (s *frontEnd) serializesMessage() bool {
+	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
+	return ok && s.tracker == nil && forwarder.SerializesMessage()
+}
+
+// isImmediate reports whether the handler of a command replies immediately, and neither depends on the requests
+// before it nor affects them. Examples are PING, SELECT and CLIENT SETNAME.
+func isImmediate(spec *command.Spec) bool {
+	aboutConnection := spec.Role == command.RoleFrontEnd && spec.Scope == command.ScopeConnection
+	needsNoData := aboutConnection || spec.Role == command.RoleAnywhere || spec.Tag == command.TagDiscard
+	waits := spec.Flags&command.FlagBlocking != 0 || spec.Has(command.Subscribes)
+	return needsNoData && !waits && spec.Access == command.AccessRead
+}
+
+// serveAhead runs the handler of an immediate command, and queues its reply behind the pending ones.
+func (s *frontEnd) serveAhead(cmd call) {
+	w := s.conn.NewPendingReply()
+	w.Reply.Waited = true // its time is that of the earlier requests
+	s.enqueue(w, cmd.spec)
+	if cmd.spec.Tag == command.TagTime { // the time must not precede the earlier commands
+		noteOf(w).finish = func(int) { writeTime(s.out, s.shared.Clock()) }
+	} else {
+		out := s.out
+		s.out = &w.Buf
+		s.conn.RequestReusable = false // the handler may change the settings that a Request has
+		s.service.handlers[cmd.spec.ID](s, cmd)
+		s.out = out
+	}
+	s.conn.MarkDone(w)
+}

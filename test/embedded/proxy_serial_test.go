@@ -1,0 +1,148 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// The kinds of requests that a pipeline can alternate. # stands for a number that varies the partition.
+var (
+	readKinds = []string{
+		"GET s#", "HGETALL h#", "GET medium", "MGET s# s#0 s1", "XREAD STREAMS x# 0", "SORT_RO l# BY s*",
+		"MULTI;GET s#;HLEN h#;EXEC", `EVAL_RO "return redis.call('GET', KEYS[1])" 1 s#`, "EVAL_RO return(1) 0",
+		"PING", "SELECT 0", "MULTI;DISCARD;CLIENT GETNAME", strings.Repeat("GET s1;", 39) + "GET s1",
+	}
+	writeKinds = []string{
+		"INCR s#", "HSET h# f #", "LPOP l#", "RPUSH l# #", "ZADD z# 1 #", "MSET s# 1 s#0 2", "DEL l# z#",
+		"MULTI;INCR s#;RPUSH l# 1;EXEC", `EVAL "return redis.call('INCR', KEYS[1])" 1 s#`,
+		`EVAL "return redis.call('INCR', 's#')" 0`, "PUBLISH news #",
+	}
+	allKinds = slices.Concat(readKinds, writeKinds)
+)
+
+func linesOf(kind string, number int) []string {
+	return strings.Split(strings.ReplaceAll(kind, "#", fmt.Sprint(number)), ";")
+}
+
+func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
+	t.Parallel()
+	const pairs, roundTrip, maxRoundTrips = 24, 2 * time.Millisecond, 22
+	for _, partitions := range []int{1, spreadPartitions} {
+		bubble.Run(t, fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
+			cluster := startThreeNodes(t, partitions)
+			admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+			if _, err := admin.Admin(t.Context(), []byte(`{"op":"settings","key":"leaders","value":"together"}`)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute) // simulated; the leaders move meanwhile
+			var ports []*resptest.Client
+			for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+				c := dialRESP3(t, addr, "SET medium "+strings.Repeat("m", 5000))
+				wantSuccess(t, c, slices.Repeat([]string{"SET s1 1"}, 1000)...) // opens the window
+				ports = append(ports, c)
+			}
+			for i, first := range allKinds {
+				for j, second := range allKinds[:i+1] {
+					var lines []string
+					for n := range pairs {
+						lines = slices.Concat(lines, linesOf(first, n), linesOf(second, n))
+					}
+					onlyReads := i < len(readKinds)
+					var before int
+					if onlyReads {
+						_, before = commitsOf(cluster, ports[0], partitions)
+					}
+					port := (i + j) % len(ports)
+					began := time.Now()
+					wantSuccess(t, ports[port], lines...)
+					if took := time.Since(began) / roundTrip; took > maxRoundTrips {
+						t.Errorf("port %d: %d times %.50q and %.50q took %d round trips, want at most %d",
+							port, pairs, first, second, took, maxRoundTrips)
+					}
+					if !onlyReads {
+						continue
+					}
+					if _, after := commitsOf(cluster, ports[0], partitions); after > before+partitions {
+						t.Errorf("port %d: %.50q and %.50q added %d log entries, want none",
+							port, first, second, after-before-partitions)
+					}
+				}
+			}
+		})
+	}
+}
+
+// The model is a standalone node that gets one command at a time.
+func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.T) {
+	t.Parallel()
+	kinds := append(slices.Clone(allKinds), "SELECT 1", "GET large", "GETSET large #", "SETRANGE large 300000 x",
+		"LPUSH s# 1", "EVAL_RO error() 1 s#", `EVAL_RO "return redis.call('GET', 'hidden')" 1 s#`, "MOVE s# 1", "DBSIZE")
+	for _, partitions := range []int{1, spreadPartitions} {
+		bubble.Run(t, fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(suite.Seed(t), 1))
+			cluster := startThreeNodes(t, partitions)
+			admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+			members := cluster.Nodes()[0].Facts().Cluster.Members
+			const user = "ACL SETUSER ana on nopass ~[a-gi-z]* ~h[0-9]* &* +@all"
+			model := dialRESP3(t, vegadbtest.Start(t).Addr(), user, "AUTH ana secret")
+			dialRESP3(t, cluster.Addrs()[0], user)
+			addrs := append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr())
+			for round := range suite.Size(40, 400) {
+				lines := []string{"SELECT 0"}
+				mixture := random.Perm(len(kinds))[:2+random.IntN(8)]
+				for range 60 {
+					lines = append(lines, linesOf(kinds[mixture[random.IntN(len(mixture))]], random.IntN(4))...)
+				}
+				c := dialRESP3(t, addrs[round%len(addrs)])
+				soon(t, "OK", func() string { return c.Words("AUTH ana secret") })
+				c.SendAll(lines...)
+				time.Sleep(time.Duration(random.IntN(6)) * time.Millisecond)
+				to := members[random.IntN(len(members))].ID
+				transfer := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, random.IntN(min(partitions, 2)))
+				_, _ = admin.Admin(t.Context(), transfer) // it may lead already
+				for i, got := range c.ReceiveN(len(lines)) {
+					if want := model.Do(lines[i]); got != want {
+						t.Fatalf("round %d: command %d returned %.200q, want %.200q\n%q", round, i, got, want, lines[:i+1])
+					}
+				}
+				c.Close()
+			}
+		})
+	}
+}
+
+func TestPublish_InAPipelineArrivesInOrderAndAfterTheEarlierWrites(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const messages = 300
+		cluster := startThreeNodes(t, spreadPartitions)
+		subscriber := dialRESP3(t, cluster.Addrs()[1])
+		subscriber.Send("SUBSCRIBE news")
+		subscriber.Until("subscribe news 1")
+		reader := dialRESP3(t, cluster.Addrs()[1])
+		var lines []string
+		for i := range messages {
+			lines = append(lines, fmt.Sprint("SET k", i, " 1"), fmt.Sprint("PUBLISH news k", i))
+		}
+		c := dialRESP3(t, cluster.Addrs()[0])
+		c.SendAll(lines...)
+		for i := range messages {
+			subscriber.WantMessages(fmt.Sprint("message news k", i))
+			reader.Want("1", fmt.Sprint("GET k", i))
+			c.WantNext("+OK", 1)
+		}
+	})
+}
