@@ -49,7 +49,8 @@ func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 		f.t.Errorf("%q was sent with the flag reads %v", commands, !req.Writes())
 	}
 	for i, args := range commands {
-		if i > 0 && f.spans(args) { // a bundle of such commands belongs to the partition of its first key
+		// A bundle across partitions belongs to the partition of its first key.
+		if i > 0 && (!writes || req.OpFlags&(wire.CommandAcross|wire.CommandJob) != 0 || f.spans(args)) {
 			partition = f.slots.Of([]byte(args[1]))
 		}
 		replies = append(replies, f.execute(partition, args, proto))

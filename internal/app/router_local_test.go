@@ -207,7 +207,6 @@ func TestRouter_HandsOverNoWorkAfterAWriteHasTimedOut(t *testing.T) {
 	newBlocker().on(f, func(args []string) bool { return slices.Contains(args, job) })
 	f.timeout = 300 * time.Millisecond
 	c := startRouter(t, f).dial()
-	// The first push waits in the proxy. The second one is still unread at the timeout.
 	handovers := []string{"LPUSH " + f.keyIn(1, 0) + " 1", "PUBLISH news 1", "ZADD " + f.keyIn(2, 0) + " 1 1"}
 	c.SendAll(append([]string{"SET " + job + " data"}, handovers...)...)
 	if got := c.Next(); got != "-ERR "+wire.Timeout.Description() {

@@ -189,7 +189,8 @@ func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) 
 	}
 }
 
-// Long reads and writes take turns, so each waits for the one before. Together they need more than request-timeout.
+// Reads of large values and writes take turns, so each waits for the one before.
+// Together they need more than request-timeout.
 func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -199,7 +200,8 @@ func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 			return false, nil
 		}
 		c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 500 * time.Millisecond }).dial()
-		c.SendAll(slices.Repeat([]string{"INCR k", "GETRANGE k 0 1"}, 7)...)
+		c.Want("+OK", "SET", "{k}large", strings.Repeat("v", 2*request.MaxStreamedReplyBytes))
+		c.SendAll(slices.Repeat([]string{"GETRANGE {k}large 0 -1", "INCR k"}, 7)...)
 		for range 14 {
 			if got := c.Next(); strings.HasPrefix(got, "-") {
 				t.Fatal(got)

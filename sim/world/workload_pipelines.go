@@ -110,7 +110,7 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 	deadline, _ := ctx.Deadline()
 	const reads = 6
 	for range reads {
-		c.write(deadline, "llen", list.key)
+		c.write(deadline, list.lengthCommand(u)...)
 		time.Sleep(time.Duration(u.rng.IntN(2)) * u.upTo(pushGap/10))
 	}
 	for i := 0; i < reads && c.conn != nil; i++ {
@@ -169,13 +169,24 @@ func (list *pushedList) addPush(u *user, style, group int, ways [][]string) [][]
 	if style == mixedPushes {
 		commands = mixedPush(u, list.key, element)
 	}
+	if u.rng.IntN(4) == 0 { // a long read between writes makes the connection serial
+		commands = slices.Insert(commands, 0, []string{"lrange", list.key, "0", "0"})
+	}
 	p := &push{group: group, ahead: len(commands) - 1}
 	if style != scriptedPushes && u.rng.IntN(2) == 0 {
 		p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // of any length
-		commands = append(commands, []string{"set", p.marker, "1"}, []string{"llen", list.key})
+		commands = append(commands, []string{"set", p.marker, "1"}, list.lengthCommand(u))
 	}
 	list.pushes = append(list.pushes, p)
 	return commands
+}
+
+// lengthCommand returns one of the commands that read the length of the list.
+func (list *pushedList) lengthCommand(u *user) []string {
+	if u.rng.IntN(4) == 0 {
+		return []string{"eval_ro", "return redis.call('LLEN', KEYS[1])", "1", list.key}
+	}
+	return []string{"llen", list.key}
 }
 
 // receiveReplies reads the replies to all pushes of a list, and checks the lengths in them.

@@ -93,6 +93,8 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 		{pop, `RPUSH k x;EVAL "redis.call('DEL', 'k')" 1 k`, "k x"},
 		{pop, `EVAL "redis.call('RPUSH', 'k', 'x')" 1 k;DEL k`, "k x"},
 		{pop, `EVAL "redis.call('RPUSH', 'k', 'x')" 1 k;EVAL "redis.call('DEL', 'k')" 1 k`, "k x"},
+		{pop, "MSET a 1 b 1;GET a;RPUSH k x;GET b;DEL k", "k x"},
+		{pop, "MSET a 1 b 1;RPUSH k x;DEL a k", "k x"},
 		{pop, "RPUSH {k}new x;RENAME {k}new k;DEL k", "k x"},
 		{pop, "DEL " + other + ";RPUSH " + other + " x;RENAME " + other + " k;DEL k", "k x"},
 		{pop, "RPUSH {k}new x;COPY {k}new k;DEL k {k}new", "k x"},
@@ -115,7 +117,7 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 				time.Sleep(100 * time.Millisecond) // until the wait has reached the leader
 			}
 			for _, c := range cases {
-				if port == "Redis Cluster port" && strings.Contains(c.writes, other) {
+				if port == "Redis Cluster port" && (strings.Contains(c.writes, other) || c.writes[:4] == "MSET") {
 					continue
 				}
 				block(c.wait)

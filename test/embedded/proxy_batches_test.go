@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -220,8 +221,8 @@ func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, spreadPartitions)
-		value := strings.Repeat("x", 5000)
-		dialRESP3(t, cluster.Addrs()[0], "SET a "+value)
+		value := strings.Repeat("x", request.MaxStreamedReplyBytes+1)
+		dialRESP3(t, cluster.Addrs()[0]).Want("+OK", "SET", "a", value)
 		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		partition := ring.Even(spreadPartitions).Of([]byte("a"))
 		for _, flags := range []uint8{0, wire.CommandAcross} {

@@ -28,7 +28,7 @@ var (
 	writeKinds = []string{
 		"INCR s#", "HSET h# f #", "LPOP l#", "RPUSH l# #", "ZADD z# 1 #", "MSET s# 1 s#0 2", "DEL l# z#",
 		"MULTI;INCR s#;RPUSH l# 1;EXEC", `EVAL "return redis.call('INCR', KEYS[1])" 1 s#`,
-		`EVAL "return redis.call('INCR', 's#')" 0`, "PUBLISH news #",
+		`EVAL "return redis.call('INCR', 's#')" 0`,
 	}
 	allKinds = slices.Concat(readKinds, writeKinds)
 )
@@ -56,6 +56,9 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 			}
 			for i, first := range allKinds {
 				for j, second := range allKinds[:i+1] {
+					if !suite.Size((partitions == 1) == ((i+j)%3 == 0), true) {
+						continue // in the quick form, the two clusters share the pairs
+					}
 					var lines []string
 					for n := range pairs {
 						lines = slices.Concat(lines, linesOf(first, n), linesOf(second, n))
@@ -89,7 +92,8 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.T) {
 	t.Parallel()
 	kinds := append(slices.Clone(allKinds), "SELECT 1", "GET large", "GETSET large #", "SETRANGE large 300000 x",
-		"LPUSH s# 1", "EVAL_RO error() 1 s#", `EVAL_RO "return redis.call('GET', 'hidden')" 1 s#`, "MOVE s# 1", "DBSIZE")
+		"LPUSH s# 1", "EVAL_RO error() 1 s#", `EVAL_RO "return redis.call('GET', 'hidden')" 1 s#`, "MOVE s# 1",
+		"DBSIZE", "PUBLISH news #")
 	for _, partitions := range []int{1, spreadPartitions} {
 		bubble.Run(t, fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(suite.Seed(t), 1))
@@ -122,6 +126,26 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 			}
 		})
 	}
+}
+
+// A standby rejects all log entries, like a cluster with a full disk.
+func TestPipeline_ReadsAndPublishesWhileWritesAreRejected(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, spreadPartitions)
+		dialRESP3(t, cluster.Addrs()[0], "MSET a 1 b 2", "HMSET h f 3")
+		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		if _, err := admin.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
+			t.Fatal(err)
+		}
+		steps := []string{
+			"HSET h f 4", "READONLY", "HVALS h", "3", "MGET a b", "1 2", "PUBLISH news 1", "0", "GET a", "1",
+			"MULTI", "OK", "GET b", "QUEUED", "EXEC", "2", "EVAL_RO return(5) 1 a", "5", "LPOP l", "READONLY",
+		}
+		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+			expectPipeline(dialRESP3(t, addr), slices.Repeat(steps, 5)...)
+		}
+	})
 }
 
 func TestPublish_InAPipelineArrivesInOrderAndAfterTheEarlierWrites(t *testing.T) {

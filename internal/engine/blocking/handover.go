@@ -24,8 +24,8 @@ func (all *Waiters) NewHandover(client request.Client) Handover {
 	return Handover{waiters: all, client: client}
 }
 
-// ErrAwaitedBundle tells a proxy to send the commands of a bundle one by one. Never change it.
-var ErrAwaitedBundle = wire.NewError(wire.TooLarge, "a blocked client must be served between the commands")
+// errAwaitedBundle tells a proxy to send the commands of a bundle one by one. Never change it.
+var errAwaitedBundle = wire.NewError(wire.TooLarge, "a blocked client must be served between the commands")
 
 // Active reports whether Check is needed. It is small, so that the compiler inlines it.
 func (h *Handover) Active() bool { return h.waiting || !h.waiters.queues.Empty() }
@@ -96,7 +96,7 @@ func (all *Waiters) checkForwardedKey(r *request.Request, key []byte) error {
 	switch awaited, fetching := all.queues.Awaited(key, now.Add(-request.MaxHandover), since); {
 	case !awaited:
 	case r.IsBundle():
-		return ErrAwaitedBundle
+		return errAwaitedBundle
 	case r.Session.After != 0, locks != nil && locks.Writes(key):
 		return request.ErrPushPending
 	case fetching:

@@ -68,8 +68,9 @@ func (p *partitionRequest) begin() {
 		f.awaitTurn()
 		return
 	}
-	if f.writes == 0 && p.count == 0 && !f.next.continuesStream() && f.serial {
-		f.streamable = false // no request needs the stored reply of this read
+	isNewRead := f.serial && f.writes == 0 && p.count == 0
+	if isNewRead && !f.next.continuesStream() {
+		f.streamable = false // no request needs its stored reply
 	}
 	p.setReplyLimit()
 	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
@@ -196,7 +197,7 @@ func (p *partitionRequest) hasFinalResult() bool {
 		return true
 	}
 	switch status := statusOf(&p.reply, p.err); {
-	case p.mayHaveExecutedBefore, p.retriable, p.needsCoordinator:
+	case p.mayHaveExecutedBefore, p.retriable, p.needsCoordinator, p.uncheckedAtCoordinator():
 		return false
 	case p.parent.waiter != nil && p.failedTransiently():
 		return false
@@ -218,6 +219,9 @@ func (p *partitionRequest) acceptOrRetry() {
 	case p.parent.skipped:
 		p.giveUp(errSkipped)
 		p.finish()
+	case p.uncheckedAtCoordinator():
+		p.parent.onWorker = !p.viaCoordinator // otherwise its own leader checks it
+		p.begin()
 	case p.needsCoordinator, p.streamed && time.Now().Before(p.parent.deadline):
 		p.begin()
 	case p.refusedWith(request.ErrHandover), p.refusedWith(request.ErrPushPending):
@@ -332,7 +336,9 @@ func (p *partitionRequest) Run() {
 			f.conn.rememberSource(cmd)
 		}
 	}
-	f.conn.awaitHandover(f.probeKeys)
+	if f.onWorker {
+		f.conn.awaitHandover(f.probeKeys)
+	}
 	for again := true; again; {
 		p.awaitBuffers(f.conn.ctx)
 		if p.droppedBytes > 0 { // otherwise the reply could be fetched and dropped again and again

@@ -57,7 +57,7 @@ const (
 // may write.
 func (c *ConnBackend) mayBundle(in *arrival) bool {
 	switch {
-	case in.shape == program: // a rejected bundle must have no effects, and a script cannot undo those of others
+	case in.shape == program: // a killed script aborts its whole bundle, and only a read can simply run again
 		hasOwnOutcome := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
 		isShort := len(in.Commands) <= maxBundled && !slices.ContainsFunc(in.Commands, c.takesLongToCompile)
 		return in.serial && !hasOwnOutcome && isShort && in.IsPlainRead() && c.jobsTakeAnything()
@@ -65,7 +65,9 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 		return false
 	case in.serial:
 		return true
-	case in.scope < 0 && !in.crossPartition, in.AtLeader, c.blocked != nil, in.FirstSpec().Role == command.RoleRefused:
+	case in.scope < 0 && !in.crossPartition, in.AtLeader, c.blocked != nil:
+		return false
+	case in.FirstSpec().Role == command.RoleRefused:
 		return false
 	}
 	// Long writes stay out, because the replies of one log entry share a size limit.
@@ -90,7 +92,7 @@ func (in *arrival) reads() int {
 	switch {
 	case in.isShortWrite():
 		return 0
-	case in.serial, in.shape != plain && in.shape != longRead:
+	case in.serial, in.shape > longRead: // a job has no limit on the number of keys
 		return 1
 	}
 	return readsOf(&in.Commands[0])
@@ -110,6 +112,7 @@ func (f *forwardedRequest) accepts(in *arrival) bool {
 	}
 	count := len(f.members) + 2
 	reads := f.reads + in.reads()
+	needsHandover := len(f.marked) > 0 || f.onWorker || len(c.atRisk) > 0
 	switch {
 	case size > maxBundledBytes, f.serial && f.user != in.User:
 		return false
@@ -119,10 +122,10 @@ func (f *forwardedRequest) accepts(in *arrival) bool {
 		return false
 	case !f.serial:
 		return reads <= request.MaxReadsInEntry
-	case f.onlyShortWrites && in.isShortWrite() && len(f.marked)+len(f.probeKeys)+len(c.atRisk) == 0:
+	case f.onlyShortWrites && in.isShortWrite() && !needsHandover:
 		return true
 	}
-	return c.order.serial.wrote && (in.writes || in.streams) && c.jobsTakeAnything()
+	return in.streams && c.order.serial.wrote && c.jobsTakeAnything()
 }
 
 // addToBundle adds a request to the bundle at the end of its queue, and defers its reply. It returns
@@ -134,9 +137,14 @@ func (c *ConnBackend) addToBundle(in *arrival) bool {
 	}
 	req := &f.parts[0].req
 	f.streamable = f.streamable || in.streams
-	if in.writes || in.shape == program {
+	switch {
+	case in.writes:
 		req.OpFlags &^= wire.CommandReads
 		req.Flags &^= wire.FlagConsistency
+	case f.writes == 0 && (in.shape == program || f.program != nil): // only a leader runs scripts
+		req.OpFlags &^= wire.CommandReads
+		req.Flags |= wire.FlagConsistency
+		req.Consistency = min(f.level, wire.Lease)
 	}
 	if in.Tracker != nil {
 		in.TrackReads()
@@ -150,7 +158,12 @@ func (c *ConnBackend) addToBundle(in *arrival) bool {
 		f.beginEnvelope()
 	}
 	f.members = append(f.members, c.client.Defer())
-	f.appendRequest(in.Request)
+	if in.shape == program {
+		f.appendProgram(in.Request)
+	} else {
+		req.Body = f.appendCommand(req.Body, in.Commands[0].Args)
+	}
+	wire.FinishCommand(req.Body, 0, f.args)
 	f.bytes += len(req.Body) - size
 	c.pendingBytes += len(req.Body) - size
 	if len(c.atRisk) > 0 {
@@ -170,11 +183,6 @@ func (f *forwardedRequest) extend(in *arrival) {
 	f.crossPartition = f.crossPartition || in.crossPartition || elsewhere
 	f.onePartition = f.onePartition && in.onePartition && !elsewhere
 	f.ownDeadline = f.ownDeadline || in.shape == program
-	if len(f.probeKeys) > 0 { // the coordinator checks a bundle for blocked clients
-		f.probeKeys = nil
-		f.onWorker = false
-		f.marked = []int{0}
-	}
 	if (f.streamable && !in.isShortWrite()) || in.shape == program {
 		f.conn.window.Widen() // the node limits the replies of the whole bundle
 	}
@@ -183,49 +191,39 @@ func (f *forwardedRequest) extend(in *arrival) {
 // beginEnvelope wraps the first request in VEGA EXEC, when a second one joins it.
 func (f *forwardedRequest) beginEnvelope() {
 	req := &f.parts[0].req
-	var first request.Request
-	if f.program != nil {
-		first = f.program.Request
-		f.spareProgram = f.program
-		f.program = nil
-	} else {
-		var buffer [8][]byte
-		args, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // cannot fail: this process has encoded them
-		first.Commands = []request.Command{{Args: args}}
-	}
+	var buffer [8][]byte
+	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // cannot fail: this process has encoded them
 	head := envelopeHead
 	if f.serial && f.user != nil {
 		head = request.WrapRights(f.user, f.conn.address, head)
 	}
 	req.Body = wire.AppendCommand(req.Body[:0], uint8(f.proto), head)
 	f.args = len(head)
-	f.appendRequest(&first)
 	f.complete = completeBundle
+	if f.program == nil {
+		req.Body = f.appendCommand(req.Body, first)
+		return
+	}
+	f.appendProgram(&f.program.Request)
+	f.spareProgram = f.program
+	f.program = nil
 }
 
 // envelopeHead has the arguments before the first command of a bundle. Read only.
 var envelopeHead = resp.Args("vega", request.BundleName, "0")
 
-// appendRequest appends the commands of the bundle's newest request to its body.
-func (f *forwardedRequest) appendRequest(r *request.Request) {
-	commands := r.Commands
-	if spec := r.FirstSpec(); r.Form != request.Single || (spec != nil && spec.IsScript()) {
-		commands = slices.Clone(commands)
-		for _, cmd := range commands {
-			f.conn.rememberSource(cmd)
-		}
-		f.conn.addSources(commands) // after a NOSCRIPT, the other commands would already have run
-	}
+// appendProgram appends the commands of a script or transaction, which is the newest request of the bundle.
+func (f *forwardedRequest) appendProgram(r *request.Request) {
 	req := &f.parts[0].req
-	for i := range commands {
-		req.Body = f.appendCommand(req.Body, commands[i].Args)
+	commands := slices.Clone(r.Commands)
+	f.conn.addSources(commands) // after a NOSCRIPT, the other commands would already have run
+	for i, cmd := range commands {
+		f.conn.rememberSource(cmd)
+		req.Body = f.appendCommand(req.Body, cmd.Args)
+		commands[i].Args = nil
 	}
-	wire.FinishCommand(req.Body, 0, f.args)
 	if r.Form == request.Single {
 		return
-	}
-	for i := range commands {
-		commands[i].Args = nil
 	}
 	if f.transactions == nil {
 		f.transactions = map[int][]request.Command{}

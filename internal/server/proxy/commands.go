@@ -200,7 +200,8 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Re
 	}
 	f.program.Set(r)
 	isScript := r.Form == request.Single && r.FirstSpec().IsScript()
-	if r.Form == request.Single && !isScript { // a node runs a command without keys as a job only in a transaction
+	f.isMessage = r.Form == request.Single && !isScript
+	if f.isMessage { // a node runs a command without keys as a job only in a transaction
 		f.program.Form = request.Transaction
 	}
 	p := &f.parts[0]
@@ -230,7 +231,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Re
 	}
 
 	c.window.Widen() // for the short reply to MULTI or PUBLISH
-	if r.Form == request.Single {
+	if f.isMessage {
 		f.complete = completeBundle
 		return f
 	}

@@ -103,7 +103,7 @@ func (f *forwardedRequest) changesDestinationOften() bool {
 // coordinator runs it as a job, so a request that already has an idempotency key must have been a job before:
 // see chooseJobOrDirect.
 func (p *partitionRequest) mayGoViaCoordinator() bool {
-	if len(p.parent.marked) > 0 { // only the leader knows the blocked clients
+	if len(p.parent.marked) > 0 && !p.parent.conn.jobsTakeAnything() { // an older one ignores the mark
 		return false
 	}
 	return !p.failedViaCoordinator && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)

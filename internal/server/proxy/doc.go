@@ -25,18 +25,18 @@
 // # Order
 //
 // Within a partition, the requests of a RESP connection take effect in the order of their arrival. So do
-// all requests that may use several partitions, such as scripts and transactions (order.go). Consecutive
-// writes, scripts and transactions form a stream: each is sent immediately and names its predecessor, and the
-// partition or the coordinator keeps their order (stream.go). Any other request waits for the reply to its
-// predecessor. After a failure, the later requests get no further attempt (failures.go). Native requests
-// have no order.
-//
-// A push also waits for earlier writes to other partitions (dependencies.go), and a write that would remove the
-// pushed element waits for the client that is blocked on it (handover.go).
+// all requests that may use several partitions, such as scripts and transactions, and a push follows the earlier
+// writes to other partitions (order.go). Consecutive writes, scripts and transactions form a stream: each is sent
+// immediately and names its predecessor, and the partition or the coordinator keeps their order (stream.go). Any
+// other request waits for the reply to its predecessor. After a failure, the later requests get no further attempt
+// (failures.go). A write that would remove a pushed element waits for the client that is blocked on it
+// (handover.go). Native requests have no order.
 //
 // Consecutive reads and short writes of a partition are sent as one request, which is called a bundle
-// (bundle.go). Streams and bundles are only optimizations: without them, each command of a pipeline would cost
-// a round trip.
+// (bundle.go). If the commands of a pipeline would still wait for each other in turn, their connection becomes
+// serial: it sends them all through one queue, as a stream of jobs (serial.go). So the round trips of a pipeline do
+// not grow with its length. Only commands without keys, such as DBSIZE and FT.SEARCH, always run alone
+// (keyspace.go). Streams, bundles and the serial queue are optimizations, and do not change the replies.
 //
 // # Backpressure
 //
@@ -72,5 +72,5 @@
 //     FT.* command carries them to the node. Package auth explains how the users stay current.
 //   - A View never changes.
 //
-// See docs/decisions/0057, 0064, 0090, 0093 and 0129 for the alternatives.
+// See docs/decisions/0057, 0064, 0090, 0093, 0129 and 0163 for the alternatives.
 package proxy

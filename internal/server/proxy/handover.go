@@ -14,8 +14,8 @@ import (
 // marks the DEL with wire.FlagHandover. If no client waits for q, the mark changes nothing. Otherwise the leader
 // refuses the DEL until that client is served, and the proxy repeats it.
 //
-// Some requests do not go to the leader of q, such as FLUSHALL or a DEL of keys in several partitions. A worker
-// first sends a marked read of q in their place.
+// Some requests do not go to the leader of q: FLUSHALL, or a DEL of keys in several partitions if the coordinator does
+// not lead q. A worker first sends a marked read of q in their place.
 
 // handoverPause is the time between the attempts of a marked request.
 const handoverPause = time.Millisecond
@@ -23,7 +23,7 @@ const handoverPause = time.Millisecond
 // handover has the fields of a forwardedRequest that may have to wait for blocked clients.
 type handover struct {
 	marked    []int    // the positions of its commands that need the mark; only a bundle has more than one
-	probeKeys [][]byte // the keys for awaitHandover
+	probeKeys [][]byte // the keys for awaitHandover, if onWorker is set
 
 	firstRefusal  time.Time // zero: it has not waited
 	fetchingSince time.Time // its first request.ErrHandover
@@ -31,14 +31,21 @@ type handover struct {
 
 // protectKeys makes a new request wait for the clients that are blocked on some keys.
 func (f *forwardedRequest) protectKeys(keys [][]byte) {
-	switch {
-	case len(keys) == 0:
-	case f.onWorker || f.parts[0].destination() == atCoordinator:
-		f.onWorker = true
-		f.probeKeys = keys
-	default:
+	if len(keys) == 0 {
+		return
+	}
+	f.probeKeys = keys
+	f.onWorker = f.onWorker || (f.parts[0].destination() == atCoordinator && !f.conn.jobsTakeAnything())
+	if !f.onWorker {
 		f.marked = []int{0}
 	}
+}
+
+// uncheckedAtCoordinator reports whether the coordinator may have rejected a marked request because it does not lead
+// the keys. A bundle that needs the coordinator is split instead.
+func (p *partitionRequest) uncheckedAtCoordinator() bool {
+	marked := p.req.Flags&wire.FlagHandover != 0 && p.goesToCoordinator()
+	return marked && p.reply.Status == wire.TooLarge && (p.viaCoordinator || len(p.parent.members) == 0)
 }
 
 // setHandoverFlag marks the next attempt if necessary. A write that may have been executed must not be refused.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -181,8 +182,8 @@ func (c *ConnBackend) streamsRead(r *request.Request) bool {
 // repliesFitLog reports whether the recent replies are small enough to be stored for a stream.
 func (c *ConnBackend) repliesFitLog() bool { return c.window.Largest <= request.MaxStreamedReplyBytes }
 
-// jobsTakeAnything reports whether all nodes limit the replies of a bundle that runs as a job, check a bundle across
-// partitions for blocked clients, and accept a job without keys in a stream.
+// jobsTakeAnything reports whether all nodes limit the replies of a bundle that runs as a job, reject a marked
+// request whose blocked clients they cannot know (handover.go), and accept a job without keys in a stream.
 func (c *ConnBackend) jobsTakeAnything() bool {
 	return c.cluster.Version().Current() >= clusterversion.V4
 }
@@ -193,5 +194,40 @@ func (c *ConnBackend) jobsTakeAnything() bool {
 func (c *ConnBackend) SerializesMessage() bool {
 	c.forgetOldPipeline()
 	s := &c.order.serial
-	return c.jobsTakeAnything() && (s.left > 0 || (c.pending > 0 && s.shape != message))
+	if c.pending > 0 && s.shape != message {
+		s.begin(1) // so that the result is the same if the caller has to wait
+	}
+	return s.left > 0 && c.jobsTakeAnything()
+}
+
+// publishIfRejected sends the message of a PUBLISH without a job if the log has rejected that job, for example
+// because the disk is full. It reports whether a worker has taken the request.
+func (f *forwardedRequest) publishIfRejected() bool {
+	p := &f.parts[0]
+	if !f.isMessage || p.executed() || p.mayHaveExecuted || p.err != nil || p.failedTransiently() {
+		return false
+	}
+	f.isMessage = false
+	f.complete = completeWithReply
+	f.missing = 1
+	p.phase = retrying
+	p.dropReply()
+	f.conn.cluster.Start(rejectedMessage{p})
+	return true
+}
+
+// rejectedMessage is the Task of publishIfRejected.
+type rejectedMessage struct{ p *partitionRequest }
+
+func (m rejectedMessage) Run() {
+	c := m.p.parent.conn
+	r := m.p.parent.program
+	args := r.Commands[0].Args
+	sharded := r.FirstSpec().Tag == command.TagSPublish
+	receivers, err := c.cluster.Publish(c.ctx, r.Publisher, sharded, string(args[1]), args[2])
+	var w resp.Writer
+	w.Int(receivers)
+	m.p.reply.Body = w.Buf
+	m.p.err = err
+	c.post(m.p)
 }
