@@ -1,7 +1,6 @@
 package optimistic
 
 import (
-	"bytes"
 	"math/rand/v2"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
@@ -30,13 +29,11 @@ func (ws *workspace) publish(w *resp.Writer, cmd request.Command) error {
 	if err := ws.charge(messageBytes + len(cmd.Args[1]) + len(cmd.Args[2])); err != nil {
 		return err
 	}
-	m := request.Message{From: ws.caller.Publisher}
-	m.Channel = bytes.Clone(cmd.Args[1])
-	m.Payload = bytes.Clone(cmd.Args[2])
+	m := wire.Message{Channel: cmd.Args[1], Payload: cmd.Args[2]}
 	if cmd.Spec.Tag == command.TagSPublish {
 		m.Kind = wire.KindSharded
 	}
-	ws.messages = append(ws.messages, m)
+	ws.messages = append(ws.messages, request.Message{Message: m.Clone(), From: ws.caller.Publisher})
 	w.Int(ws.runner.Host.Receivers(ws.runner.Ctx, &ws.messages[len(ws.messages)-1].Message))
 	return nil
 }

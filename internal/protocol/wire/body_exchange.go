@@ -1,6 +1,9 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // This file has the formats of pub/sub between servers. Package server/bus describes the protocol.
 // Every number is a uvarint, and every string or list follows its length.
@@ -20,6 +23,13 @@ type Message struct {
 
 // Size returns the approximate memory of the message, in bytes.
 func (m *Message) Size() int { return 64 + len(m.Channel) + len(m.Payload) }
+
+// Clone returns a copy of m that shares no memory with it.
+func (m *Message) Clone() Message {
+	both := slices.Concat(m.Channel, m.Payload)
+	n := len(m.Channel)
+	return Message{Kind: m.Kind, Channel: both[:n:n], Payload: both[n:]}
+}
 
 func (m *Message) code(c *codec) {
 	c.numbers(&m.Kind)

@@ -252,16 +252,10 @@ func (b *Bus) Record(m wire.Message, position uint64) (receivers int) {
 	}
 	b.lock()
 	defer b.mu.Unlock()
-	r := wire.Record{Position: b.nextPosition(), Messages: []wire.Message{Clone(m)}}
+	r := wire.Record{Position: b.nextPosition(), Messages: []wire.Message{m.Clone()}}
 	b.accept(&r, true)
 	b.history.records[len(b.history.records)-1].position = position
 	return b.tables.receivers(&m, false)
-}
-
-// Clone returns a copy of m that shares no memory with it.
-func Clone(m wire.Message) wire.Message {
-	both := slices.Concat(m.Channel, m.Payload)
-	return wire.Message{Kind: m.Kind, Channel: both[:len(m.Channel):len(m.Channel)], Payload: both[len(m.Channel):]}
 }
 
 // Serve handles the request of another server, and keeps its body. The reply must not be sent before a standalone

@@ -140,7 +140,7 @@ func (b *Bus) PublishToRouters(m wire.Message) (receivers int) {
 	if receivers == 0 || b.Full() {
 		return 0
 	}
-	b.publish(Clone(m), wire.RecordForRouters, func(int64, error) {})
+	b.publish(m.Clone(), wire.RecordForRouters, func(int64, error) {})
 	return receivers
 }
 

@@ -59,7 +59,7 @@ const atCoordinator = ring.Slots
 func (p *partitionRequest) destination() int {
 	f := p.parent
 	c := f.conn
-	flagged := p.goesToCoordinator() && !p.viaCoordinator
+	flagged := (p.goesToCoordinator() && !p.viaCoordinator) || (f.crossPartition && f.streamable)
 	if flagged || (f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs)) {
 		return atCoordinator
 	}
@@ -103,7 +103,7 @@ func (f *forwardedRequest) changesDestinationOften() bool {
 // coordinator runs it as a job, so a request that already has an idempotency key must have been a job before:
 // see chooseJobOrDirect.
 func (p *partitionRequest) mayGoViaCoordinator() bool {
-	if len(p.parent.marked) > 0 { // only the leader knows the blocked clients
+	if len(p.parent.marked) > 0 && !p.parent.conn.jobsTakeAnything() { // an older one ignores the mark
 		return false
 	}
 	return !p.failedViaCoordinator && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)

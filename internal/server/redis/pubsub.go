@@ -94,14 +94,8 @@ func (s *frontEnd) awaitBus(spec *command.Spec) *session.PendingReply {
 	w := s.conn.NewPendingReply()
 	s.enqueue(w, spec)
 	s.awaitingBus++
+	s.lastOnBus = w
 	return w
-}
-
-// mayFollowOnBus reports whether a command is one of pub/sub, and the connection only waits for others of that kind.
-// The bus keeps their order.
-func (s *frontEnd) mayFollowOnBus(spec *command.Spec) bool {
-	onlyBus := s.awaitingBus == s.conn.Queue.Open && s.awaitingBus < maxPendingReplies
-	return onlyBus && spec.Has(command.Publishes|command.Subscribes)
 }
 
 // spanSlots reports whether channels are in several slots.
@@ -144,13 +138,17 @@ func resetPubSub(s *frontEnd) {
 
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
+		if s.serializesMessage() {
+			handleOnBackend(s, cmd)
+			return
+		}
 		m := wire.Message{Kind: uint64(kind), Channel: cmd.args[1], Payload: cmd.args[2]}
 		shared := s.shared
 		if !shared.HasProxy() {
 			s.out.Count(shared.PublishHere(m, s.conn.Gate.Until))
 			return
 		}
-		m = bus.Clone(m)
+		m = m.Clone()
 		// Another node may have sent the messages of the client's last script or transaction.
 		needsFence := s.ranProgram && shared.UsesBus() && !shared.Bus.Current()
 		s.ranProgram = false
@@ -160,9 +158,6 @@ func publishHandler(kind pubsub.Kind) handler {
 		}
 		from := s.nextPublisher()
 		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
-			if needsFence && shared.Bus.Fence(ctx) != nil {
-				return proxy.RESPError(bus.ErrIsolated)
-			}
 			n, err := shared.PublishAndWait(ctx, from, m)
 			if err != nil {
 				return proxy.RESPError(err)

@@ -87,10 +87,14 @@ func (s *Shared) PublishHere(m wire.Message, position uint64) int {
 	return s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, position) + s.Bus.Record(m, position)
 }
 
-// PublishAndWait sends a message to the cluster, and returns the number of its receivers. It keeps m.
+// PublishAndWait sends a message to the cluster, and returns the number of its receivers. It keeps m. The message
+// follows all that were acknowledged before the call, whichever server has sent them.
 func (s *Shared) PublishAndWait(ctx context.Context, from wire.Publisher, m wire.Message) (int64, error) {
 	if !s.UsesBus() {
 		return s.Cluster.Publish(ctx, from, m.Kind == wire.KindSharded, string(m.Channel), m.Payload)
+	}
+	if !s.Bus.Current() && s.Bus.Fence(ctx) != nil {
+		return 0, bus.ErrIsolated
 	}
 	for s.Bus.Full() {
 		if !timeutil.Sleep(ctx, RetryDelay) {

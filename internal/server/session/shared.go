@@ -190,6 +190,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Connections: s.openConnections,
 		Users:       s.Users,
 		NowMs:       s.NowMs,
+		Publish:     s.PublishAndWait,
 	}
 	if s.HasNode() {
 		s.proxies.Stored = s.Local.Scripts.Source
