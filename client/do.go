@@ -107,7 +107,7 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.probes || (cl.try.MayHaveExecuted && cl.req.Writes()) { // only the log knows the outcome of that attempt
 		cl.req.Flags &^= wire.FlagProbe
 	}
-	if cl.req.Op == wire.OpPublish && cl.req.OpFlags&wire.PublishEverywhere == 0 {
+	if cl.req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.req)
 	}
 	if cl.readsSession() && !cl.raw {

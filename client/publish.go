@@ -30,6 +30,14 @@ func (p *publisher) setHeader(req *wire.Request) {
 	req.Publisher.Generation = p.generation.Load()
 }
 
+// noteLostMessage starts a new generation if a PUBLISH got no reply.
+func (cl *call) noteLostMessage() {
+	if cl.try.Outcome.Unanswered() {
+		used := cl.req.Publisher.Generation
+		cl.via.link.node.publisher.generation.CompareAndSwap(used, used+1)
+	}
+}
+
 // Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and
 // PSUBSCRIBE in the Redis protocol), whichever node or router they are connected to. It returns how many
 // clients that were.
@@ -55,6 +63,7 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 	cl.raw = true
 	cl.partition = AnyPartition
 	err := c.do(ctx, cl)
+	cl.noteLostMessage()
 	if errors.Is(err, ErrUnsupported) { // an older node only serves its own subscribers
 		return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, flags != 0, channel, message)
 	}
@@ -93,10 +102,7 @@ func (c rawClient) ForwardMessage(
 			receivers += n
 			answered = answered || bad == nil
 		}
-		if cl.try.Outcome.Unanswered() {
-			used := cl.req.Publisher.Generation
-			cl.via.link.node.publisher.generation.CompareAndSwap(used, used+1)
-		}
+		cl.noteLostMessage()
 		c.release(cl)
 	}
 	if answered {

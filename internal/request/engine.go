@@ -49,6 +49,8 @@ type Host interface {
 	// the commit. The messages may reveal the writes up to position, so subscribers get them only when the log is
 	// safe up to there. On a standalone node, Publish does not block, and may be called with keys locked.
 	Publish(ctx context.Context, token uint64, messages []Message, position uint64)
+	// ExpectMessages is called when a commit with messages in its log entries begins. It does not block.
+	ExpectMessages(token uint64)
 	// AwaitMessages calls done, on any goroutine, when the cluster has delivered the messages of a commit. With the
 	// token 0, it waits for those of all entries that this node has applied. It needs cluster version 4.
 	AwaitMessages(token uint64, done func(error))

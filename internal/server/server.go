@@ -250,6 +250,9 @@ func (h engineHost) Publish(ctx context.Context, token uint64, messages []reques
 	}
 }
 
+// ExpectMessages implements request.Host.
+func (h engineHost) ExpectMessages(token uint64) { h.Shared.Bus.Expect(token) }
+
 // AwaitMessages implements request.Host.
 func (h engineHost) AwaitMessages(token uint64, done func(error)) {
 	h.Shared.Bus.Await(token, func(_ int64, err error) { done(err) })

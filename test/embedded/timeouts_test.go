@@ -334,7 +334,7 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 	})
 }
 
-// delaying is a network that keeps a PUBLISH of the message "late" on its way to one node, like lateConn.
+// delaying is a network that keeps the message "late" on its way to one node, like lateConn.
 type delaying struct {
 	network.Network
 	armed   atomic.Bool // the next such PUBLISH is kept
@@ -355,7 +355,7 @@ func (d *delaying) Dial(ctx context.Context, address string, keepAlive net.KeepA
 }
 
 func (c *delayingConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte("newslate")) && c.of.armed.Swap(false) {
+	if bytes.Contains(b, []byte("news\x04late")) && c.of.armed.Swap(false) {
 		return c.lateConn.Write(b)
 	}
 	return c.Conn.Write(b)
@@ -425,10 +425,7 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 			(<-wires.deliver)()
 			publish(c, second, "third")
 			for _, subscriber := range subscribers {
-				subscriber.Until("message news second")
-				if got := subscriber.Until("message news third"); len(got) > 0 {
-					t.Errorf("%s, then %s: got %q after the second message, want the third", first, second, got)
-				}
+				subscriber.WantMessages("message news late", "message news second", "message news third")
 			}
 		}
 		ways := []string{waysToPublish[0], waysToPublish[2], waysToPublish[5]}

@@ -47,6 +47,7 @@ func (b *batch) logsMessages() bool {
 func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
 	if part == 0 {
 		b.assignToken(true)
+		b.runner.Host.ExpectMessages(b.token)
 	}
 	a := wire.Announcement{Token: b.token, Part: uint64(part), Parts: uint64(parts)}
 	for _, m := range b.ws.messages {

@@ -94,15 +94,17 @@ type Record struct {
 	After []Position
 	// Entry is the place of the messages in a partition's log, and is zero if they are not in a log.
 	// Mark names the messages or an event, so that other records can wait for it. Both detect duplicates.
-	Entry         Position
-	Mark          uint64
+	Entry Position
+	Mark  uint64
+	// Logged is the timestamp of the log entry in unix ms, if the entry is older than the sender's process.
+	Logged        uint64
 	Messages      []Message
 	Server        uint64 // the owner of the subscriptions
 	Subscriptions []Subscription
 }
 
 func (r *Record) code(c *codec) {
-	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Stream, &r.Entry.Seq, &r.Mark, &r.Server)
+	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Stream, &r.Entry.Seq, &r.Mark, &r.Logged, &r.Server)
 	codeList(c, &r.After)
 	codeList(c, &r.Messages)
 	codeList(c, &r.Subscriptions)

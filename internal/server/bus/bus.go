@@ -14,8 +14,8 @@ import (
 const (
 	// tickInterval is the longest time between two steps of an active bus.
 	tickInterval = 50 * time.Millisecond
-	// maxTick is the most that a pause adds to the running time. It is more than trustTimeout.
-	maxTick = 700 * time.Millisecond
+	// maxTick is the most that a pause adds to the running time.
+	maxTick = 250 * time.Millisecond
 	// maxPause is the longest pause after which the other servers still list the streams that were active during it.
 	maxPause = 20 * time.Second
 	// activeTime is how long a server stays in contact with the nodes after it has last needed them.
@@ -43,8 +43,11 @@ type Options struct {
 	Router, Standalone bool
 	// Buffers is charged with the memory of queues and tables.
 	Buffers *budget.Budget
-	// Enabled reports whether all nodes support the bus. Until then, it sends nothing.
-	Enabled func() bool
+	// Starting reports whether a node does not know its cluster yet, and Enabled whether it knows that all nodes
+	// support the bus. Until then, the bus sends nothing.
+	Starting, Enabled func() bool
+	// NowMs returns the time in unix ms, by the clock that gives log entries their timestamps.
+	NowMs func() int64
 	// Peers returns the IDs of all nodes other than this server. It may block.
 	Peers func(ctx context.Context) ([]string, error)
 	// Send sends an encoded wire.Exchange to a node, and returns the result of its Bus.Serve.
@@ -85,6 +88,8 @@ type Bus struct {
 	followedAt                            time.Time
 	// open is set while the server has missed no message since it was first in sync.
 	open bool
+	// startedMs and openedMs are the results of Options.NowMs in New, and when open was last set.
+	startedMs, openedMs int64
 	// syncedAt is the latest time before which every complete record has been delivered here.
 	syncedAt time.Duration
 
@@ -108,6 +113,7 @@ type waiter struct {
 func New(o Options) *Bus {
 	b := &Bus{o: o, server: newID(), wakeup: make(chan struct{}, 1), lastTick: time.Now(), now: time.Minute}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.startedMs = o.NowMs()
 	b.history.init()
 	b.outbox.restart()
 	b.tables.buffers = o.Buffers
@@ -115,6 +121,7 @@ func New(o Options) *Bus {
 	b.own.counts = map[topic]uint64{}
 	b.own.changed = map[topic]bool{}
 	b.queues.byPartition = map[int]*queue{}
+	b.queues.expected = map[uint64]uint64{}
 	return b
 }
 
@@ -215,7 +222,7 @@ func (b *Bus) step() (busy bool) {
 		b.checkSync()
 		b.sendTable()
 		b.sendLogged()
-	} else { // subscribers get their messages in the way of release 0.3.0, and must stay when the upgrade ends
+	} else if !b.o.Starting() { // subscribers get their messages as in release 0.3.0, and stay when the upgrade ends
 		b.open = len(b.own.counts) > 0
 		b.syncedAt = b.now
 	}
@@ -269,9 +276,11 @@ func (b *Bus) serveWaiters() {
 		switch marked := b.outbox.marks[w.mark]; {
 		case marked != nil:
 			marked.done = append(marked.done, w.done)
+		case !b.Enabled() && !b.o.Starting():
+			w.done(0, nil)
 		case b.outbox.isolated, b.now > w.deadline:
 			w.done(0, ErrUnconfirmed)
-		case w.ready():
+		case b.Enabled() && w.ready():
 			if fence == nil {
 				fence = b.fence()
 			}

@@ -58,9 +58,11 @@ func (c *cluster) intN(n int) int       { return locked(c, func() int { return c
 func (c *cluster) start(i int) {
 	s := new(server)
 	s.Bus = New(Options{
-		Router:  i >= c.nodes,
-		Buffers: budget.New(func() int64 { return 1 << 30 }),
-		Enabled: func() bool { return true },
+		Router:   i >= c.nodes,
+		Buffers:  budget.New(func() int64 { return 1 << 30 }),
+		Enabled:  func() bool { return true },
+		Starting: func() bool { return false },
+		NowMs:    func() int64 { return time.Now().UnixMilli() },
 		Peers: func(context.Context) (ids []string, _ error) {
 			for n := range c.nodes {
 				if n != i {
@@ -145,7 +147,7 @@ func (c *cluster) publish(at int, payload string) (int64, error) {
 func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
 	a.Messages = []wire.Message{message(payload)}
 	for _, i := range nodes {
-		if err := c.server(i).Applied(partition, index, a.Append(nil)); err != nil {
+		if err := c.server(i).Applied(partition, index, time.Now().UnixMilli(), a.Append(nil)); err != nil {
 			c.t.Fatalf("Applied: %v", err)
 		}
 	}
@@ -333,7 +335,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newCluster(t, 1, 1, 0).servers[0]
-			_ = s.Applied(0, 1, body)
+			_ = s.Applied(0, 1, 1, body)
 			if reply, _, err := s.Serve(t.Context(), body); err == nil && new(wire.Exchange).Decode(reply) != nil {
 				t.Errorf("the reply %x is invalid", reply)
 			}

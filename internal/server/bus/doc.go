@@ -19,6 +19,9 @@
 // reply, when a majority of the nodes has it and so has every node that is not lagging. A node is lagging from the
 // moment it fails to respond until it has caught up, so it delays publishers only once.
 //
+// A client's next message may start at another server, which may be lagging. So that server first sends a fence:
+// an empty record, whose acknowledgements tell it what a majority has. Its next record follows all of that.
+//
 // # Repair and loss
 //
 // Each node keeps a short history of the records that it has delivered (history.go). A server with subscribers

@@ -167,7 +167,9 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 		b.lose()
 	}
 	isForOthers := r.Flags&wire.RecordForRouters != 0 && !b.o.Router
-	if !isDuplicate && !isForOthers && !silently {
+	// After a restart of the whole cluster, no server remembers which of the logged messages it has delivered.
+	predatesSubscribers := r.Logged != 0 && (!b.open || int64(r.Logged) < b.openedMs)
+	if !isDuplicate && !isForOthers && !predatesSubscribers && !silently {
 		for i := range r.Messages {
 			b.o.Deliver(&r.Messages[i])
 		}

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -35,6 +36,7 @@ type inbox struct {
 type applied struct {
 	partition int
 	index     uint64
+	timestamp int64
 	wire.Announcement
 }
 
@@ -43,6 +45,8 @@ type queues struct {
 	byPartition map[int]*queue
 	bytes       int
 	usedAt      time.Duration
+	// expected has chunk.fence for the commits that this node has begun, by their tokens.
+	expected map[uint64]uint64
 }
 
 type queue struct {
@@ -58,6 +62,8 @@ type chunk struct {
 	record wire.Record
 	bytes  int
 	at     time.Duration
+	// fence is the number of the first fence that began after the client had sent its request.
+	fence uint64
 	// follows lists chunks of other partitions that must be sent first.
 	follows []*chunk
 	// ownMark and allMarks are set for the first chunk of a commit across partitions.
@@ -70,10 +76,23 @@ func allGone(chunks []*chunk) bool {
 	return !slices.ContainsFunc(chunks, func(c *chunk) bool { return !c.gone })
 }
 
-// Applied queues the messages of a log entry that this node has just applied. announcement is an encoded
-// wire.Announcement, which Applied copies. It does not block.
-func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
-	a := applied{partition: partition, index: index}
+// Expect announces a commit with messages. Its messages need a fence, which can then overlap with the commit.
+func (b *Bus) Expect(token uint64) {
+	const maxExpected = 4096
+	b.lock()
+	defer b.unlock()
+	if len(b.queues.expected) == maxExpected { // the few commits in flight then start another fence
+		clear(b.queues.expected)
+	}
+	b.outbox.wanted = b.outbox.fences + 1
+	b.queues.expected[token] = b.outbox.wanted
+	b.activate()
+}
+
+// Applied queues the messages of a log entry that this node has just applied. timestamp is in unix ms.
+// announcement is an encoded wire.Announcement, which Applied copies. It does not block.
+func (b *Bus) Applied(partition int, index uint64, timestamp int64, announcement []byte) error {
+	a := applied{partition: partition, index: index, timestamp: timestamp}
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
 	}
@@ -131,9 +150,13 @@ func (b *Bus) enqueue(a *applied) {
 		q.dropped = q.chunks[0].record.Entry.Seq
 		b.dequeue(q)
 	}
+	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
 	for i, r := range divide(a.Token, a.Messages) {
 		r.Entry = wire.Position{Stream: uint64(a.partition), Seq: a.index<<chunkBits + uint64(i)}
-		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, follows: follows}
+		if a.timestamp < b.startedMs {
+			r.Logged = uint64(a.timestamp)
+		}
+		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence, follows: follows}
 		if i == 0 && a.Parts > 1 {
 			c.ownMark = a.Token + 1 + a.Part
 			for part := range min(a.Parts, 1<<chunkBits) {
@@ -191,6 +214,9 @@ func (b *Bus) sendLogged() {
 				q.sent++
 			}
 		}
+		if b.outbox.wanted > b.outbox.fences {
+			b.fence()
+		}
 		progressed = b.outbox.last != before // a mark may have unblocked a partition that was checked earlier
 	}
 }
@@ -202,10 +228,8 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	if !b.o.Leads(partition) && b.now-max(c.at, q.progressAt) < takeoverTime+transferTime(c.bytes) {
 		return false
 	}
-	if o.fencedAt < c.at && !b.current() { // the client's previous message may not have arrived here
-		if o.fenceAt == o.fencedAt || o.fenceAt == 0 {
-			b.fence()
-		}
+	if o.fenced < c.fence { // the client's previous message may not have arrived here yet
+		o.wanted = max(o.wanted, c.fence)
 		return false
 	}
 	patient := b.now-c.at < orderTimeout

@@ -28,15 +28,16 @@ type outbox struct {
 	// isolated is set from a failure until a majority responds again.
 	isolated bool
 	failedAt time.Duration
-	// fencedAt is the time at which the latest complete fence was added, and fenceAt that of the latest fence.
-	fencedAt, fenceAt time.Duration
+	// Fences are numbered from 1. fences is the number of the newest one, and fenced that of the last complete one.
+	// wanted is the highest number that a chunk of a log entry waits for.
+	fences, fenced, wanted uint64
 }
 
 type outgoing struct {
 	wire.Record
 	bytes     int
 	at        time.Duration
-	isFence   bool
+	fence     uint64 // its number, if the record is a fence
 	receivers int64
 	counted   bool // a node has reported receivers
 	done      []Done
@@ -118,8 +119,8 @@ func (b *Bus) add(record wire.Record) *outgoing {
 // later records of this server follow everything that was complete before.
 func (b *Bus) fence() *outgoing {
 	r := b.add(wire.Record{})
-	r.isFence = true
-	b.outbox.fenceAt = b.now
+	b.outbox.fences++
+	r.fence = b.outbox.fences
 	return r
 }
 
@@ -154,14 +155,6 @@ func (b *Bus) publish(m wire.Message, flags uint64, done Done) {
 	}
 	r := b.add(wire.Record{Flags: flags, Messages: []wire.Message{m}})
 	r.done = append(r.done, done)
-}
-
-// Current reports whether this server's next record will follow the records that other servers have completed so
-// far. Otherwise, a client's PUBLISH could overtake the messages of its previous script, unless Fence precedes it.
-func (b *Bus) Current() bool {
-	b.lock()
-	defer b.mu.Unlock()
-	return b.current()
 }
 
 // Fence waits until this server's next record follows the records that other servers have completed so far, and
@@ -251,9 +244,7 @@ func (b *Bus) complete() {
 			}
 			return
 		}
-		if r.isFence {
-			o.fencedAt = r.at
-		}
+		o.fenced = max(o.fenced, r.fence)
 		if r.Server != 0 {
 			b.noteTableSent(r)
 		}
@@ -284,7 +275,7 @@ func (b *Bus) fail() {
 	b.restartStream()
 	o.isolated = true
 	o.failedAt = b.now
-	o.fenceAt = 0
+	o.wanted = o.fences + 1 // the earlier ones will never be complete
 	b.own.resend = true
 	b.own.unconfirmed = 0
 	b.queues.rewind()

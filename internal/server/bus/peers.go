@@ -11,9 +11,6 @@ import (
 const (
 	// heartbeatInterval is the pause between two status requests to a node, and between two calls of Options.Peers.
 	heartbeatInterval = 200 * time.Millisecond
-	// trustTimeout is how long a node assumes that a peer with which it was in sync still waits for it. It is
-	// less than lagTimeout.
-	trustTimeout = 600 * time.Millisecond
 	// maxPushes is the number of pushes to one node that may be in flight, and pushBytes the size after which a
 	// push takes no further record.
 	maxPushes = 8
@@ -83,11 +80,6 @@ func (b *Bus) countNodes(holds func(*peer) bool) int {
 	return n
 }
 
-func (b *Bus) current() bool {
-	trusted := b.countNodes(func(p *peer) bool { return b.now-p.syncedAt < trustTimeout })
-	return !b.o.Router && b.peers.known && trusted == b.nodes()
-}
-
 // refreshPeers updates the list of nodes in the background.
 func (b *Bus) refreshPeers() {
 	ps := &b.peers
@@ -151,6 +143,7 @@ func (b *Bus) checkSync() {
 		b.open = false
 	case !b.open:
 		b.open = b.syncedAt >= b.listenSince
+		b.openedMs = b.o.NowMs()
 	case b.now-b.syncedAt > lossTimeout:
 		b.lose()
 	}
@@ -208,7 +201,7 @@ func (b *Bus) push(p *peer) {
 				break
 			}
 			size += r.bytes
-			hasFence = hasFence || r.isFence
+			hasFence = hasFence || r.fence != 0
 			request.Records = append(request.Records, r.Record)
 		}
 		first := request.Records[0].Position
@@ -292,7 +285,7 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 		needsAll := b.open && len(b.own.counts) > 0
 		switch {
 		case hasGap && needsAll: // another node may still have the records
-			p.gapUntil = b.now + trustTimeout
+			p.gapUntil = b.now + 3*heartbeatInterval
 		case hasGap, flags&wire.ExchangeStatus != 0 && b.mustSkip():
 			b.skipTo(reply)
 		}

@@ -16,7 +16,7 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 	switch {
 	case s.awaitingBus > 0 && spec.Has(command.Publishes|command.Subscribes):
 		isJob := spec.Has(command.Publishes) && s.serializesMessage()
-		return !isJob && queue.Open < maxPendingReplies && s.onlyAwaitsBus()
+		return !isJob && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
 		return false
 	case isImmediate(spec):

@@ -62,7 +62,8 @@ func subscribeHandler(kind pubsub.Kind) handler {
 // nodes know of the change, and so are the messages that arrive in the meantime.
 func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.Writer)) {
 	client := s.pubsub()
-	if s.conn.Discovery || !s.shared.UsesBus() {
+	joinsCluster := s.shared.HasProxy() && s.shared.Starting()
+	if s.conn.Discovery || !(s.shared.UsesBus() || joinsCluster) {
 		change(s.out)
 	} else {
 		w := s.awaitBus(spec)
@@ -150,7 +151,7 @@ func publishHandler(kind pubsub.Kind) handler {
 		}
 		m = m.Clone()
 		// Another node may have sent the messages of the client's last script or transaction.
-		needsFence := s.ranProgram && shared.UsesBus() && !shared.Bus.Current()
+		needsFence := s.ranProgram
 		s.ranProgram = false
 		if shared.UsesBus() && !needsFence {
 			s.publishOnBus(cmd, m)

@@ -24,12 +24,17 @@ func (s *Shared) ClusterVersion() clusterversion.Version {
 // them itself, and a cluster that still has nodes of release 0.3.0 sends each message to each node.
 func (s *Shared) UsesBus() bool { return s.HasProxy() && s.Bus.Enabled() }
 
+// Starting reports whether this is a node that does not know the current state of its cluster yet.
+func (s *Shared) Starting() bool { return s.HasNode() && (!s.Local.Ready() || !s.Users.Known()) }
+
 func (s *Shared) newBus() *bus.Bus {
 	return bus.New(bus.Options{
 		Router:     !s.HasNode(),
 		Standalone: !s.HasProxy(),
 		Buffers:    s.Buffers,
-		Enabled:    func() bool { return s.Local.Ready() && s.ClusterVersion() >= clusterversion.V4 },
+		Enabled:    func() bool { return !s.Starting() && s.ClusterVersion() >= clusterversion.V4 },
+		Starting:   s.Starting,
+		NowMs:      s.NowMs,
 		Peers:      s.otherNodes,
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
 			return s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
@@ -76,7 +81,7 @@ func (s *Shared) announce(partition int, index uint64, timestamp int64, announce
 	if !s.Local.Ready() && s.NowMs()-timestamp > recentMs {
 		return
 	}
-	if err := s.Bus.Applied(partition, index, announcement); err != nil {
+	if err := s.Bus.Applied(partition, index, timestamp, announcement); err != nil {
 		s.Logger.Error("a log entry has invalid pub/sub messages", "partition", partition, "index", index, "err", err)
 	}
 }
@@ -93,7 +98,7 @@ func (s *Shared) PublishAndWait(ctx context.Context, from wire.Publisher, m wire
 	if !s.UsesBus() {
 		return s.Cluster.Publish(ctx, from, m.Kind == wire.KindSharded, string(m.Channel), m.Payload)
 	}
-	if !s.Bus.Current() && s.Bus.Fence(ctx) != nil {
+	if s.Bus.Fence(ctx) != nil {
 		return 0, bus.ErrIsolated
 	}
 	for s.Bus.Full() {
