@@ -16,8 +16,8 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 	switch {
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
 		return false
-	case isImmediate(spec):
-		return queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
+	case isImmediate(spec): // a client with a cache gets the invalidations of a flush before its next reply
+		return s.tracker == nil && queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
 	case spec.Has(command.Publishes):
 		return s.serializesMessage()
 	case !t.open:
