@@ -44,7 +44,8 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 		bubble.Run(t, fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
 			cluster := startThreeNodes(t, partitions)
 			admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
-			if _, err := admin.Admin(t.Context(), []byte(`{"op":"settings","key":"leaders","value":"together"}`)); err != nil {
+			together := []byte(`{"op":"settings","key":"leaders","value":"together"}`)
+			if _, err := admin.Admin(t.Context(), together); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute) // simulated; the leaders move meanwhile
@@ -115,11 +116,12 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 				c.SendAll(lines...)
 				time.Sleep(time.Duration(random.IntN(6)) * time.Millisecond)
 				to := members[random.IntN(len(members))].ID
-				transfer := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, random.IntN(min(partitions, 2)))
+				partition := random.IntN(min(partitions, 2))
+				transfer := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, partition)
 				_, _ = admin.Admin(t.Context(), transfer) // it may lead already
 				for i, got := range c.ReceiveN(len(lines)) {
 					if want := model.Do(lines[i]); got != want {
-						t.Fatalf("round %d: command %d returned %.200q, want %.200q\n%q", round, i, got, want, lines[:i+1])
+						t.Fatalf("the last of %q returned %.200q, want %.200q", lines[:i+1], got, want)
 					}
 				}
 				c.Close()

@@ -30,7 +30,7 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 // serializesMessage reports whether a PUBLISH goes to the proxy, which keeps it behind the connection's writes.
 func (s *frontEnd) serializesMessage() bool {
 	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
-	return ok && s.tracker == nil && forwarder.SerializesMessage()
+	return ok && s.conn.UsesProxy() && s.tracker == nil && forwarder.SerializesMessage()
 }
 
 // isImmediate reports whether the handler of a command replies immediately, and neither depends on the requests
