@@ -19,8 +19,8 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 		return !isJob && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
 		return false
-	case isImmediate(spec):
-		return queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
+	case isImmediate(spec): // a client with a cache gets the invalidations of a flush before its next reply
+		return s.tracker == nil && queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
 	case spec.Has(command.Publishes):
 		return s.serializesMessage()
 	case !t.open:
@@ -44,7 +44,7 @@ func (s *frontEnd) onlyAwaitsBus() bool {
 // serializesMessage reports whether a PUBLISH goes to the proxy, which keeps it behind the connection's writes.
 func (s *frontEnd) serializesMessage() bool {
 	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
-	return ok && s.tracker == nil && forwarder.SerializesMessage()
+	return ok && s.conn.UsesProxy() && s.tracker == nil && forwarder.SerializesMessage()
 }
 
 // isImmediate reports whether the handler of a command replies immediately, and neither depends on the requests
