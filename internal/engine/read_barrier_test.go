@@ -175,7 +175,7 @@ func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
 	}
 }
 
-// A barrier that needed no wait may rest on the age of the data, which grows while the client does not take its replies.
+// A barrier that needed no wait may rest on the age of the data, which grows while the client is slow.
 func TestReadBarrier_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()

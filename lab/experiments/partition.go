@@ -78,7 +78,7 @@ func partition() *Experiment {
 			"makes the right answer fast, if the clocks of all nodes run at about the same speed.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/reads.go", "Host.Read", "asks a majority before a read"},
-			{"internal/cluster/raftgroup/lease.go", "SharedReadState.UseLease", "decides whether the lease still counts"},
+			{"internal/cluster/raftgroup/lease.go", "SharedReadState.UseLease", "checks the lease"},
 		},
 		Read: []Link{
 			{"What each level promises", "docs/consistency.md"},

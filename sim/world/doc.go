@@ -37,7 +37,7 @@
 //	stalls       slow disks, and disks that hang
 //	pauses       a process stands still for up to 3 s, or its machine is suspended, which also stops the monotonic clock
 //	long entries a replica needs up to a second for an entry (-features long-entries)
-//	clocks       monotonic clocks are up to 10 % fast or slow, and wall clocks up to 4 %; wall clocks jump by up to an hour
+//	clocks       monotonic clocks drift by up to 10 %; wall clocks drift by up to 4 %, and jump by up to an hour
 //	descriptors  a process can open no file and no socket
 //	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost
 //

@@ -101,6 +101,7 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	time.Sleep(time.Second)
 	cut()
 	start := time.Now()
+	time.Sleep(200 * time.Millisecond) // of simulated time, in which an isolated leader still has its lease
 	answered["EXEC"].Send("EXEC")
 	worker.Send("BRPOP jobs 1")
 	for _, command := range []string{"GET a", "GET b", "MGET a b", "DBSIZE", "SCAN 0", "PUBSUB NUMSUB news"} {

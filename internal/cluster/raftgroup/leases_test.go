@@ -96,7 +96,7 @@ func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 		"vote request after a restart": restarted.msUntilSent(raftpb.MsgVote),
 	} {
 		if delay < atLeast || delay > voter.h.electionMs()/2 {
-			t.Errorf("the %s was delayed by %d ms, want between %d ms and half an election timeout", name, delay, atLeast)
+			t.Errorf("the %s took %d ms, want between %d ms and half an election timeout", name, delay, atLeast)
 		}
 	}
 }
@@ -116,10 +116,11 @@ func TestLease_PromiseDoesNotDelayATransfer(t *testing.T) {
 }
 
 func TestLease_IsLostWhenAnotherLeaderBecomesPossible(t *testing.T) {
+	demotion := Change{Demote: []uint64{2}}
 	for name, event := range map[string]func(*byHand){
 		"the leader enters a later term": func(b *byHand) { b.r.enterTerm(b.r.term + 1) },
 		"the leader starts a transfer":   func(b *byHand) { b.h.Transfer(testGroup, 2) },
-		"the members change":             func(b *byHand) { _ = b.h.Reconfigure(testGroup, Change{Demote: []uint64{2}}) },
+		"the members change":             func(b *byHand) { _ = b.h.Reconfigure(testGroup, demotion) },
 	} {
 		b := leaseHolder(t)
 		unanswered := b.startRound()
