@@ -3,7 +3,6 @@
 package embedded
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,26 +10,33 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
-	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		// With LRU, followers forward all reads. The first node leads, and only the last one demands linearizable reads.
-		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) {
-			c.Eviction = "allkeys-lru"
-			if filepath.Base(c.DataDir) == "node3" {
+	onMachines(t, func(t *testing.T, m *machines) {
+		strict := -1 // the node that is configured for linearizable reads
+		m.adjust = func(i int, c *vegadb.Config) {
+			c.Partitions = 1
+			c.Eviction = "allkeys-lru" // so that followers forward their reads
+			if i == strict {
 				c.ReadConsistency = "linearizable"
 			}
-		})
-		addrs := append(slices.Clone(cluster.Addrs()), inprocess.StartRouter(t, cluster.Addrs()).Addr())
-		resptest.Dial(t, addrs[0]).DoAll("SET k v", createIndex)
-		time.Sleep(time.Second) // of simulated time, in which the cluster reaches its newest version
+		}
+		m.form()
+		first := m.leaderOfB()
+		strict = (first + 2) % 3
+		m.kill(strict)
+		if err := m.launch(strict); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(strict)
+		m.startRouter()
+		resptest.Dial(t, routerAddr, "SET k v", createIndex)
+		time.Sleep(time.Second) // of simulated time, in which all nodes learn of the index
 
 		hits := func() (n uint64) {
-			for _, node := range cluster.Nodes() {
+			for _, node := range m.nodes {
 				n += node.Facts().Cluster.Reads.LeaseHits
 			}
 			return n
@@ -53,7 +59,7 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 		}
 		const script = `"return redis.call('GET', KEYS[1])" 1 k`
 		reads := []string{"GET k", "WATCH k", "MULTI; GET k; EXEC", "EVAL_RO " + script, "SCAN 0", "FT.SEARCH idx *"}
-		leader, follower, strictFollower, router := addrs[0], addrs[1], addrs[2], addrs[3]
+		leader, follower, strictFollower, router := addrOf(first), addrOf((first+1)%3), addrOf(strict), routerAddr
 		check(leader, "PING", true, reads...)
 		check(router, "PING", true, reads...)
 		check(follower, "PING", true, reads[:len(reads)-1]...) // it searches its own replica
