@@ -274,8 +274,7 @@ func (c *Client) onLeadersOnce(
 	}
 	// A node counts only the partitions that it leads, so a new partition could be missing: see
 	// discoverPartitions.
-	if r != nil &&
-		slices.ContainsFunc(calls, func(cl *call) bool { return !c.requestTopologyOn(ctx, cl.via) }) {
+	if slices.ContainsFunc(calls, func(cl *call) bool { return !c.learnPartitions(ctx, cl) }) {
 		return true, &Error{Op: op.Name(), Status: statusUnavailable, Cause: errNoTopology}
 	}
 	if after, _ := c.routes.Load().leaders(); !slices.Equal(leaders, after) {

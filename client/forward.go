@@ -151,7 +151,8 @@ func (cl *call) copyReply(reply *wire.Response) {
 	} else if cl.version != 0 {
 		reply.Flags = wire.ReplyVersion
 	}
-	reply.Flags &^= wire.ReplyLeader | wire.ReplyEpoch // meant for this client, not for the proxy's clients
+	// These fields are meant for this client, not for the proxy's clients.
+	reply.Flags &^= wire.ReplyLeader | wire.ReplyEpoch | wire.ReplyPartitions
 	reply.Leader = nil
 	reply.Epoch = 0
 	reply.Status = cl.try.Status

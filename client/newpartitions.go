@@ -13,7 +13,8 @@ import (
 // Counts, scans, backups and watches of a prefix visit all partitions. After a split, the old
 // partition no longer has the keys of the new one, and at first only its own replicas know the new
 // partition. So the client requests the topology from the node that has answered, before it relies
-// on the number of partitions.
+// on the number of partitions. Scans and counts skip that round trip if the reply shows that the node
+// knows no additional partition.
 
 // coversPartition reports whether the successful call is the last page of a partition, or the
 // beginning of its backup or of a watch of a prefix.
@@ -33,10 +34,20 @@ func (cl *call) coversPartition() bool {
 
 var errNoTopology = errors.New("the node has not sent its topology")
 
+// learnPartitions makes sure that the client knows every partition that the node knew when it replied to
+// a call. It returns false if the node does not send its topology.
+func (c *Client) learnPartitions(ctx context.Context, cl *call) bool {
+	r := c.routes.Load()
+	if r == nil || (cl.replyHas(wire.ReplyPartitions) && int(cl.reply.Partitions) <= len(r.parts)) {
+		return true
+	}
+	return c.requestTopologyOn(ctx, cl.via)
+}
+
 // discoverPartitions runs after a call that covers a partition. If the node does not send its
 // topology, the reply counts as lost, and the call is repeated once.
 func (c *Client) discoverPartitions(ctx context.Context, cl *call, deadline time.Time) error {
-	for repeated := false; c.routes.Load() != nil && !c.requestTopologyOn(ctx, cl.via); repeated = true {
+	for repeated := false; !c.learnPartitions(ctx, cl); repeated = true {
 		cl.try.Outcome = retry.LostSent
 		cl.cause = errNoTopology
 		if repeated {

@@ -38,6 +38,20 @@ func TestSplit_VisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 			}
 			return pages
 		},
+		"scan whose replies count the partitions": func(t *testing.T, fc *fakeCluster, c *Client) (pages int) {
+			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+				if r.Op == wire.OpScan {
+					pages++
+					reply := wire.Response{ID: r.ID, Flags: wire.ReplyPartitions, Partitions: 4, Body: wire.BeginScanPage(nil)}
+					fs.out = reply.Append(fs.out)
+				}
+				return r.Op == wire.OpScan
+			}, nil)
+			for _, err := range c.Scan(t.Context()) {
+				must(t, err)
+			}
+			return pages
+		},
 		"watch": func(t *testing.T, fc *fakeCluster, c *Client) int {
 			answer(fc, wire.OpWatch, nothing)
 			w, err := c.WatchPrefix(t.Context(), "p")

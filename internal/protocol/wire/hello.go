@@ -44,9 +44,12 @@ const (
 	FeatureFlushSessions Features = 1 << 6
 	// FeatureProbe: the server knows FlagProbe.
 	FeatureProbe Features = 1 << 7
+	// FeaturePartitionCount: replies to SCAN and COUNT have ReplyPartitions. The client then needs to request
+	// the topology only if a split has added a partition.
+	FeaturePartitionCount Features = 1 << 8
 
 	// AllFeatures are the features that this build supports.
-	AllFeatures = FeatureProbe<<1 - 1
+	AllFeatures = FeaturePartitionCount<<1 - 1
 )
 
 // ClientHello is the first message of a client.

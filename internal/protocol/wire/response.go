@@ -13,9 +13,7 @@ const (
 	ReplyEpoch      ReplyFlags = 1 << 4 // u64: the server's topology version, when it is newer
 	ReplyLeader     ReplyFlags = 1 << 5 // u16 length and text: host:port of the partition's leader
 	ReplyIndex      ReplyFlags = 1 << 6 // u64: the partition's applied log index
-
-	knownReplyFlags = ReplyVersion | ReplyReceipt | ReplyTiming |
-		ReplyRetryAfter | ReplyEpoch | ReplyLeader | ReplyIndex
+	ReplyPartitions ReplyFlags = 1 << 7 // u16: the number of partitions in the server's topology
 )
 
 // Kinds of frames that a server sends. A client ignores unknown kinds.
@@ -45,6 +43,7 @@ type Response struct {
 	Epoch        uint64      // ReplyEpoch
 	Leader       []byte      // ReplyLeader, with NotLeader: address of the leader; at most 1024 bytes; a view
 	Index        uint64      // ReplyIndex: the client sends it in later reads with SessionReads
+	Partitions   uint16      // ReplyPartitions: see FeaturePartitionCount
 
 	Body []byte // if the status is above 15: an error text in UTF-8, possibly empty
 }
@@ -95,6 +94,9 @@ func (r *Response) appendOptional(dst []byte) []byte {
 	}
 	if r.Flags&ReplyIndex != 0 {
 		dst = le.AppendUint64(dst, r.Index)
+	}
+	if r.Flags&ReplyPartitions != 0 {
+		dst = le.AppendUint16(dst, r.Partitions)
 	}
 	return dst
 }
@@ -164,7 +166,7 @@ func AppendTopologyPush(dst []byte, t *Topology) []byte {
 }
 
 // optionalReplySizes has the minimum size of each flag's fields, in the order of the flag bits. Read only.
-var optionalReplySizes = [8]uint8{8, 12, 24, 4, 8, 2, 8}
+var optionalReplySizes = [8]uint8{8, 12, 24, 4, 8, 2, 8, 2}
 
 // optionalSize returns the minimum size of the optional fields of f.
 func (f ReplyFlags) optionalSize() (n int) {
@@ -193,9 +195,6 @@ func (r *Response) Decode(frame []byte) error {
 	if r.Kind != KindReply {
 		r.Body = nil // unknown kind: the client ignores the frame
 		return nil
-	}
-	if r.Flags&^knownReplyFlags != 0 {
-		return ErrUnknownFlag
 	}
 	if len(b) < r.Flags.optionalSize() {
 		return ErrTruncated
@@ -240,7 +239,8 @@ func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 	}
 	if r.Flags&ReplyLeader != 0 {
 		n := int(le.Uint16(b))
-		if n > maxHelloString || len(b)-2-(r.Flags&ReplyIndex).optionalSize() < n {
+		laterFields := r.Flags & (ReplyIndex | ReplyPartitions)
+		if n > maxHelloString || len(b)-2-laterFields.optionalSize() < n {
 			return nil, ErrTruncated
 		}
 		r.Leader = b[2 : 2+n : 2+n]
@@ -249,6 +249,10 @@ func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 	if r.Flags&ReplyIndex != 0 {
 		r.Index = le.Uint64(b)
 		b = b[8:]
+	}
+	if r.Flags&ReplyPartitions != 0 {
+		r.Partitions = le.Uint16(b)
+		b = b[2:]
 	}
 	return b, nil
 }

@@ -323,7 +323,7 @@ func TestHeaders_RoundTrip(t *testing.T) {
 
 func TestReplyHeaders_RoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		r := Response{Flags: ReplyFlags(rapid.Uint8().Draw(t, "flags")) & knownReplyFlags, Status: NotLeader, ID: 5,
+		r := Response{Flags: ReplyFlags(rapid.Uint8().Draw(t, "flags")), Status: NotLeader, ID: 5,
 			Body: rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "body")}
 		number := func(flag ReplyFlags, n *uint64) {
 			if r.Flags&flag != 0 {
@@ -335,6 +335,9 @@ func TestReplyHeaders_RoundTrip(t *testing.T) {
 		number(ReplyTiming, &r.SyncNs)
 		number(ReplyEpoch, &r.Epoch)
 		number(ReplyIndex, &r.Index)
+		if r.Flags&ReplyPartitions != 0 {
+			r.Partitions = rapid.Uint16().Draw(t, "partitions")
+		}
 		if r.Flags&ReplyLeader != 0 {
 			r.Leader = rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "leader")
 		}

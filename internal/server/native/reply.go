@@ -19,6 +19,8 @@ type frameID struct {
 	command, reads, repeatable bool
 	// searches is set for a HISTORY. Its client asks several nodes until it has found one with the data.
 	searches bool
+	// withPartitions is set if the reply gets wire.ReplyPartitions.
+	withPartitions bool
 }
 
 // frameIDOf returns the frameID of a pending reply.
@@ -35,6 +37,7 @@ func frameIDOf(w *session.PendingReply) *frameID {
 func (s *frontEnd) identify(frame *wire.Request) frameID {
 	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, repeatable: frame.Flags&wire.FlagSession != 0}
 	id.searches = frame.Op == wire.OpHistory
+	id.withPartitions = s.wantsPartitions && (frame.Op == wire.OpScan || frame.Op == wire.OpCount)
 	if frame.Flags&wire.FlagEpoch != 0 {
 		// A client that sees one server needs no new topology.
 		if epoch := s.service.epoch.Load(); frame.Epoch < epoch && !s.conn.Status.Proxied.Load() {
@@ -58,6 +61,12 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 			s.writeFailure(id, request.ErrReplyTooLarge)
 		}
 		return true
+	}
+	if id.withPartitions {
+		// The request has been executed, so the topology includes every split that has hidden keys from it.
+		topology, _ := s.conn.Topology()
+		head.Flags |= wire.ReplyPartitions
+		head.Partitions = uint16(len(topology.Partitions))
 	}
 	var scratch [wire.MaxReplyHeader]byte
 	var header []byte
