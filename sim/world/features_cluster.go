@@ -10,6 +10,7 @@ const (
 	featureTransfers = "transfers" // leader transfers
 	featureSplits    = "splits"    // partitions are split
 	featureRelay     = "relay"     // nodes behave as in a large cluster: a relay, and fewer heartbeats
+	featureTogether  = "together"  // the setting leaders keeps its default; other runs spread the leaders
 
 	featureHealthy = "healthy" // whenever the status says so, a node may be destroyed
 
@@ -76,6 +77,7 @@ var clusterFeatures = []feature{
 	{featureQuietSplit, 30, "single,wrong-clock,long-entries"},
 	{featureBlackHole, 30, "single,wrong-clock,lasting"},
 	{featureRelay, 8, ""},
+	{featureTogether, 3, ""},
 	{featureHealthy, 4, ""},
 	{featureForming, 8, "single"},
 	{featureEmptyVolumes, 30, "single"},

@@ -14,6 +14,9 @@ import (
 
 // spreadLeaders makes node n+1 the leader of partition n.
 func (s *stage) spreadLeaders() error {
+	for s.Partitions() > 1 && s.until(-300) > 0 && s.w.operator.set("leaders", "spread") != nil {
+		time.Sleep(100 * time.Millisecond)
+	}
 	for p := 1; p < s.Partitions(); p++ {
 		var err error
 		for !s.leads(p+1, p) {

@@ -124,7 +124,13 @@ func (w *World) startCluster() bool {
 			w.fail("the first write of the cluster: %v", err)
 		}
 	}
-	return w.ready() && w.awaitConvergence() && w.runDrills() && w.serves()
+	if !w.ready() {
+		return false
+	}
+	if len(w.machines) > 1 && !w.cfg.uses(featureTogether) {
+		_ = w.operator.set("leaders", "spread") // the run is valid with either placement
+	}
+	return w.awaitConvergence() && w.runDrills() && w.serves()
 }
 
 // live executes all phases.

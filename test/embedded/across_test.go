@@ -73,12 +73,15 @@ func (s *spread) awaitWaiters(n int) {
 	})
 }
 
-// keepLeadersSpread stops writes across partitions from gathering the leaders on one node. A Redis Cluster
-// port refuses plain commands while they move.
+// keepLeadersSpread spreads the leaders over the nodes, and waits until they have moved. A Redis Cluster port
+// rejects plain commands while they move.
 func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 	admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 	if reply, err := admin.Admin(t.Context(), []byte(`{"op":"settings","key":"leaders","value":"spread"}`)); err != nil {
 		t.Fatalf("setting leaders to spread returned %s, %v; want success", reply, err)
+	}
+	if err := cluster.WaitSettled(t.Context()); err != nil {
+		t.Fatal(err)
 	}
 }
 

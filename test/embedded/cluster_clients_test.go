@@ -105,7 +105,9 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		nodes := startThreeNodes(t, 3).Nodes()
+		cluster := startThreeNodes(t, 3)
+		keepLeadersSpread(t, cluster)
+		nodes := cluster.Nodes()
 		var ids []string
 		for _, n := range nodes {
 			ids = append(ids, n.Facts().Node.NodeID+"00000000")
@@ -135,7 +137,9 @@ func TestClusterClients_ScanEveryKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		address := startThreeNodes(t, 8).RedisClusterAddrs()[0]
+		cluster := startThreeNodes(t, 8)
+		keepLeadersSpread(t, cluster)
+		address := cluster.RedisClusterAddrs()[0]
 		const keys = 200
 		for name, options := range map[string]redis.ClusterOptions{"": {}, "ReadOnly": {ReadOnly: true}, "RouteRandomly": {RouteRandomly: true}} {
 			options.Addrs = []string{address}

@@ -97,15 +97,14 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 // It takes a minute, because the setting waits that long.
 func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	c := clustertest.Start(t, clustertest.Options{Nodes: 4}) // three nodes would keep their leaders together anyway
 	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, false)
 	if c.PartitionOf(k.name+":a") == c.PartitionOf(k.name+":b") {
 		t.Fatal("the keys are in one partition")
 	}
 	stop := countUp(t, []*counter{k})
 	defer stop()
-	awaitStatus(t, c, ledBy(3))
-	awaitStatus(t, c, ledBy(1))
+	awaitStatus(t, c, ledBy(4))
 	awaitStatus(t, c, func(s *wire.ClusterStatus) error {
 		got := s.Transactions
 		if !got.LeadersTogether || got.Recent.Across == 0 || got.Recent.Locks == 0 || len(got.CrossPartition) != 1 ||

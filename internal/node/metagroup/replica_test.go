@@ -3,6 +3,7 @@ package metagroup
 import (
 	"crypto/rand"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -115,6 +116,26 @@ func TestSetting_HasItsDefaultUntilAValidValueIsSet(t *testing.T) {
 			t.Error("an administrator can set the version of the peer protocol")
 		}
 	})
+}
+
+func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testing.T) {
+	for _, c := range []struct {
+		nodes            int
+		version, leaders string
+		want             bool
+	}{
+		{3, "4", "", true}, {3, "3", "", false}, {4, "4", "", false},
+		{3, "4", PlaceSpread, false}, {4, "3", PlaceTogether, true},
+	} {
+		view := &meta.State{
+			Replicas: 3, Members: slices.Repeat([]meta.Member{{State: meta.Active}}, c.nodes),
+			Placements: make([]meta.Placement, 2),
+			Settings:   []meta.Setting{{Key: SettingAgreedVersion, Value: c.version}, {Key: SettingLeaders, Value: c.leaders}},
+		}
+		if got := LeadersTogether(view); got != c.want {
+			t.Errorf("%+v: LeadersTogether returned %v", c, got)
+		}
+	}
 }
 
 // supervisor is the owner of a loop that has only the meta group.

@@ -104,7 +104,8 @@ func New(t testing.TB, o Options) *Harness {
 }
 
 // Cluster opens three nodes that run Raft on the test's network, with disks in memory, and waits until they
-// have settled. If listen is not nil, it starts each server and returns its two client addresses.
+// have settled. The leaders are spread, so that requests across partitions involve several nodes.
+// If listen is not nil, it starts each server and returns its two client addresses.
 func Cluster(t testing.TB, o Options, listen func(*Harness) (client, redisCluster string)) (nodes [3]*Harness) {
 	t.Helper()
 	o.Dir = "data"
@@ -128,6 +129,12 @@ func Cluster(t testing.TB, o Options, listen func(*Harness) (client, redisCluste
 		h.Node.Network().Advertise(client, redisCluster, "")
 		h.load()
 		nodes[i] = h
+		if i == 0 {
+			spread := []byte(`{"op":"settings","key":"leaders","value":"spread"}`)
+			if _, err := h.Node.Admin(t.Context(), spread); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 	for _, h := range slices.Backward(nodes[:]) {
 		suite.EventuallySucceeds(t, func() error {
