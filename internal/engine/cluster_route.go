@@ -39,6 +39,9 @@ func (c *clusterConn) locateAnywhere(r *request.Request) error {
 		return request.ErrNeedsCoordinator
 	}
 	c.plan.Scope = optimistic.Coordinated
+	if r.OnlyReads() {
+		c.plan.Scope = optimistic.TwoStep // the job becomes Coordinated if it needs a reservation
+	}
 	return e.Leadership.Leader(e.Partitions[0])
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
@@ -63,21 +64,23 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 		l.send("SET #a old").WantNext("+OK")
 		view := remote.NewClient(l.Engine.Dataset, func() {}).NewView(noCopies{})
 		defer view.End()
+		var last *remote.Confirmation
 		isCurrent := func(name string, meanwhile func()) bool {
 			key := l.tag + name
 			var version uint64
 			suite.Eventually(t, "the first step succeeds", func() bool {
 				view.Begin()
 				var err error
-				version, err = view.Copy(1, key, l.Node.Now())
+				version, _, err = view.Copy(1, key, l.Node.Now())
 				return err == nil // a slow machine may exceed the view's patience
 			})
 			meanwhile()
-			_, current, err := view.Confirm([]remote.Read{{Key: key, Partition: 1, Version: version}}, false)
+			got, err := view.Confirm([]remote.Read{{Key: key, Partition: 1, Version: version}}, false, wire.Linearizable)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return current
+			last = got
+			return got.Current
 		}
 		for _, name := range []string{"a", "absent"} {
 			suite.Eventually(t, "an unchanged key is confirmed", func() bool { return isCurrent(name, func() {}) })
@@ -87,6 +90,10 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 		}
 		if isCurrent("absent", func() { l.send("SET #absent 1; DEL #absent").WantNext("+OK", 1) }) {
 			t.Error("a key that has come and gone counts as unchanged")
+		}
+		l.send("SET #absent 1; DEL #absent").WantNext("+OK", 1)
+		if isCurrent("absent", func() { view.Continue(last) }) {
+			t.Error("a key that has come and gone between two attempts counts as unchanged")
 		}
 		if isCurrent("a", l.prepare) {
 			t.Error("a key that a pending batch writes counts as unchanged")

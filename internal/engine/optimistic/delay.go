@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // All writes across partitions share one lane. So a job must not keep its batch waiting if one of its
@@ -23,6 +24,10 @@ const (
 // crossPartitionState is the state of a job whose scope is not OnePartition.
 type crossPartitionState struct {
 	used []string // the keys of its last attempt
+	// level is the consistency level of a TwoStep job: wire.Linearizable, wire.Lease or wire.Local.
+	level wire.Consistency
+	// confirmation is the result of a TwoStep job's last attempt, if only one partition was busy. Otherwise it is nil.
+	confirmation *remote.Confirmation
 	// listsKeys is set if the job needs a reservation of all partitions.
 	listsKeys      bool
 	delay          *remote.Delay // nil if the job can run

@@ -31,14 +31,15 @@
 //	script*.go         EVAL and FCALL, and ending a script
 //	listing.go         KEYS, FLUSHDB and their relatives in a job
 //	source_cluster.go  copies from any node
-//	commit_cluster.go  two-phase commit, and reads in two steps; delay.go if a partition does not answer
+//	commit_cluster.go  two-phase commit; delay.go if a partition does not answer
 //	replay.go          on a standby, the job that applies the writes of another cluster
 //	idle.go            OBJECT IDLETIME, and when a job resets idle times
 //	migrate.go         the steps of MIGRATE
 //
+//	two_step.go        a shortcut for reads across partitions, which run on any node
 //	in_place.go        a shortcut on a single node, with source_in_place.go
-//	pipeline.go        a shortcut in a cluster: batches that run while earlier ones are being committed
-//	guests.go          another one: the pops of blocked workers run in the lane of their queue's scripts
+//	pipeline.go        another one in a cluster: batches that run while earlier ones are being committed
+//	guests.go          a third one: the pops of blocked workers run in the lane of their queue's scripts
 //
 // # Invariants
 //

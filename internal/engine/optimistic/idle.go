@@ -66,7 +66,7 @@ func (c *copySet) accessKeys(accesses []remote.KeyAccess) error {
 
 // commitAndTouch is committer.commit, and also resets the idle times of the used keys.
 func (b *batch) commitAndTouch(again bool) error {
-	needsLeader := func(j *job) bool { return j.scope != TwoStep || j.request.Level != wire.Local }
+	needsLeader := func(j *job) bool { return j.scope != TwoStep || j.level != wire.Local }
 	if again || !b.runner.Set.Idle.Enabled() || !slices.ContainsFunc(b.jobs, needsLeader) {
 		return b.committer.commit(again)
 	}

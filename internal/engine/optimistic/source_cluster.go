@@ -79,7 +79,7 @@ func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 	switch {
 	case err != nil:
 	case !local:
-		k.version, err = s.Copy(k.Partition.Number, k.key, s.ws.now)
+		k.version, k.expireAt, err = s.Copy(k.Partition.Number, k.key, s.ws.now)
 	default:
 		err = s.AwaitUnlocked(k.Partition, key)
 		if err == nil {

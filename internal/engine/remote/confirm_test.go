@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -35,7 +36,7 @@ func TestConfirm_RefusesAListingFromBeforeASplit(t *testing.T) {
 	leader := NewService(&dataset.Dataset{Node: idleLeader{}, Leadership: idleLeader{}, Set: set, Slots: &slots}, nil, nil)
 	for partitions, wantRefused := range map[int]bool{1: true, 2: false} {
 		_, last := ring.Even(partitions).Range(0)
-		request := confirmHead{unchanged: true, index: 7, lastSlot: int(last)}.encode()
+		request := new(check{unchanged: true, index: 7, lastSlot: int(last)}).encode(nil)
 		var out exchange.Writer
 		if err := leader.confirm(t.Context(), p, exchange.NewReader(request), &out); err != nil {
 			t.Fatal(err)
@@ -44,6 +45,51 @@ func TestConfirm_RefusesAListingFromBeforeASplit(t *testing.T) {
 		answer.Number() // the index
 		if refused := answer.Bool(); refused != wantRefused {
 			t.Errorf("a coordinator that knows %d partitions: refused is %v", partitions, refused)
+		}
+	}
+}
+
+func TestConfirmation_ToleratesOnlyBusyKeysThatShowOneMoment(t *testing.T) {
+	const clock = 1000
+	slots := ring.Even(2)
+	// attempt returns the result of an attempt that has read the keys at the index since, and checked them 10 later.
+	attempt := func(since uint64, stale string, reads ...Read) *Confirmation {
+		checked := checkedPartition{since, checkResult{index: since + 10, clock: clock}}
+		c := &Confirmation{slots: slots, stale: map[string]bool{}, reads: map[string]Read{}}
+		c.partitions = map[int]checkedPartition{0: checked, 1: checked}
+		for _, r := range reads {
+			c.reads[r.Key] = r
+			c.stale[r.Key] = strings.Contains(stale, r.Key)
+		}
+		return c
+	}
+	a := func(version uint64, expireAt int64) Read { return Read{"a", 0, version, expireAt} }
+	b := func(version uint64) Read { return Read{"b", 0, version, 0} }
+	x := func(version uint64) Read { return Read{"x", 1, version, 0} }
+	first := attempt(10, "a", a(5, 0), b(6), x(7))
+	afterSplit := attempt(20, "a", a(15, 0), b(6), x(7))
+	afterSplit.slots = ring.Even(3)
+	for name, c := range map[string]struct {
+		earlier, second *Confirmation
+		want            bool
+	}{
+		"one busy key":                     {first, attempt(20, "a", a(25, 0), b(6), x(7)), true},
+		"a busy key that is absent":        {first, attempt(20, "a", a(0, 0), b(6), x(7)), true},
+		"a busy key that expires later":    {first, attempt(20, "a", a(15, clock+1), b(6), x(7)), true},
+		"two busy keys at one index":       {first, attempt(20, "ab", a(15, 0), b(20), x(7)), true},
+		"two busy keys at two indexes":     {first, attempt(20, "ab", a(15, 0), b(21), x(7)), false},
+		"one of two busy keys is absent":   {first, attempt(20, "ab", a(15, 0), b(0), x(7)), false},
+		"no earlier attempt":               {nil, first, false},
+		"a replica behind the barrier":     {first, attempt(19, "a", a(15, 0), b(6), x(7)), false},
+		"another partition was written":    {first, attempt(20, "a", a(15, 0), b(6), x(15)), false},
+		"another partition is busy":        {first, attempt(20, "ax", a(15, 0), b(6), x(7)), false},
+		"a key was not read before":        {attempt(10, "a", a(5, 0), b(6)), attempt(20, "a", a(15, 0), b(6), x(0)), false},
+		"expired by the leader's clock":    {first, attempt(20, "a", a(15, clock-1), b(6), x(7)), false},
+		"expired only by this node's":      {first, attempt(20, "a", a(0, clock+1), b(6), x(7)), false},
+		"a split between the two attempts": {first, afterSplit, false},
+	} {
+		if got := c.second.ShowsOneMoment([]string{"a", "b", "x"}, c.earlier); got != c.want {
+			t.Errorf("%s: ShowsOneMoment returned %v, want %v", name, got, c.want)
 		}
 	}
 }

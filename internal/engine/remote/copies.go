@@ -42,17 +42,20 @@ type remoteKey struct {
 	trips     int
 }
 
-// Copy adds a key of a partition for which Open has returned false to the workspace. version is 0 if the
-// key is absent, or has expired at now. The copy has the version 0.
-func (v *View) Copy(partition int, key string, now int64) (version uint64, err error) {
+// Copy adds a key of a partition for which Open has returned false to the workspace, and returns the
+// fields of its Read. version is 0 if the key is absent, or has expired at now. The copy has the version 0.
+func (v *View) Copy(partition int, key string, now int64) (version uint64, expireAt int64, err error) {
 	value, err := v.fetchSmall(partition, key)
-	if err != nil || !value.exists || command.Expired(value.expireAt, now) {
-		return 0, err
+	if err != nil {
+		return 0, 0, err
+	}
+	if !value.exists || command.Expired(value.expireAt, now) {
+		return 0, value.expireAt, nil
 	}
 	if !value.complete() {
 		v.remoteKeys[key] = &remoteKey{key: key, version: value.version, partition: partition}
 	}
-	return value.version, v.put(key, value, 0)
+	return value.version, value.expireAt, v.put(key, value, 0)
 }
 
 // put replaces the copy of a key with a value that its leader has sent, or with a placeholder.

@@ -143,11 +143,11 @@ func (s *Service) fetch(ctx context.Context, p *partition.Partition, in *exchang
 	for in.More() {
 		keys = append(keys, in.Bytes())
 	}
+	out.Number(p.Complete()) // before the wait, so that no batch that is pending at this index is missed
 	err := awaitFinish(ctx, p, func(l *partition.Locks) bool { return slices.ContainsFunc(keys, l.Writes) })
 	if err != nil {
 		return err
 	}
-	out.Number(p.Complete())
 	for _, key := range keys {
 		appendKey(out, p.Table, key, &maxBytes)
 	}

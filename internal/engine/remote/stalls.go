@@ -80,7 +80,7 @@ func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 func (c *Client) probe(partition int, p *Delay, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(c.data.Ctx, MaxDelay)
 	defer cancel()
-	body := confirmHead{idle: true}.encode()
+	body := new(check{idle: true}).encode(nil)
 	call := c.exchange().Start(exchange.Request{Kind: exchange.Confirm, Partition: partition, Body: body})
 	answer, err := call.Wait(ctx)
 	call.Drop()

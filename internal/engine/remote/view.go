@@ -94,6 +94,8 @@ type partitionState struct {
 	// since is the lowest log index at which the attempt has read the partition. It is valid if hasRead is set.
 	since   uint64
 	hasRead bool
+	// absentSince is the value of since in an earlier attempt, or nil. See View.Continue.
+	absentSince *uint64
 
 	leaderConfirmed bool // the leader has passed a read barrier for IdleTimes
 }
@@ -241,9 +243,6 @@ func (v *View) Open(p *partition.Partition) (local bool, err error) {
 	}
 	s.grant, err = leadership.BeginRead(p, wire.Local, 0, nil)
 	s.local = err == nil
-	if s.local {
-		s.noteRead(p.Complete())
-	}
 	return s.local, nil
 }
 
@@ -268,8 +267,10 @@ func (v *View) catchUp(p *partition.Partition) bool {
 	return false
 }
 
-// AwaitUnlocked waits until a local replica has applied the pending batch, if that writes a key.
+// AwaitUnlocked must be called just before a key is copied from a local replica. It waits until the replica has
+// applied the pending batch, if that writes the key.
 func (v *View) AwaitUnlocked(p *partition.Partition, key []byte) error {
+	v.stateOf(p.Number).noteRead(p.Complete())
 	return v.awaitFinish(p, func(l *partition.Locks) bool { return l.Writes(key) })
 }
 
