@@ -148,6 +148,7 @@ func TestCutOff_NodeIsUnreadyAndMakesItsClientsMoveOn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
+				m.placeLeaders("spread") // DBSIZE then needs another node
 				sick := m.leaderOfB()
 				idle := resptest.Dial(t, addrOf(sick), "SET b 1", "VEGA CONSISTENCY local")
 				wantClientsToMoveOn(t, addrOf(sick), func() { m.setLinksOf(hostOf(sick), c.outgoing, c.incoming) })

@@ -1,0 +1,175 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// inEachPlacement runs a test with all leaders on one node, with spread leaders, and with nodes that lack replicas.
+func inEachPlacement(t *testing.T, test func(t *testing.T, z *zones)) {
+	t.Parallel()
+	for _, placement := range []struct {
+		leaders  string
+		replicas int
+	}{{"auto", 3}, {"spread", 3}, {"auto", 2}} {
+		t.Run(fmt.Sprint("leaders ", placement.leaders, ", replicas ", placement.replicas), func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.adjust = func(_ int, c *vegadb.Config) { c.Replicas = placement.replicas }
+				z := newZones(m)
+				m.placeLeaders(placement.leaders)
+				test(t, z)
+			})
+		})
+	}
+}
+
+func (m *machines) admin(request string) {
+	db := inprocess.Open(m.t, client.Options{Addresses: []string{addrOf(0)}})
+	if reply, err := db.Admin(m.t.Context(), []byte(request)); err != nil {
+		m.t.Errorf("%s returned %s, %v; want success", request, reply, err)
+	}
+}
+
+// placeLeaders changes the setting leaders, and waits until the leaders have moved.
+func (m *machines) placeLeaders(value string) {
+	m.admin(`{"op":"settings","key":"leaders","value":"` + value + `"}`)
+	for i := range m.nodes {
+		suite.EventuallySucceeds(m.t, func() error { return status.Converged(m.status(i)) })
+	}
+}
+
+func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.T) {
+	const getUndeclared = `EVAL_RO "return {redis.call('GET', KEYS[1]), redis.call('GET', ARGV[1])}" 1 $a $x`
+	inEachPlacement(t, func(t *testing.T, z *zones) {
+		for write, reads := range map[string][]string{
+			"INCR $x":                    {"MGET $a $x $y $y:absent", "MULTI; GET $a; GET $x; EXEC", getUndeclared},
+			"SET $x 1 EX 100":            {"EXISTS $a $x"},
+			"MSET $x 1 $x:2 1":           {"MGET $a $y $x $x:2 $x:absent"},
+			"SADD $x:set 1; SPOP $x:set": {"SUNION $a:set $x:set"},
+		} {
+			stop := z.repeat(write)
+			for _, read := range reads {
+				for _, server := range z.servers {
+					// A router adds one round trip. Each attempt needs at most one to fetch the keys, and three to confirm them.
+					if got := z.measure(server, []string{read}); got > 9 {
+						t.Errorf("%s at %s took %d round trips beside %s, want at most two attempts", read, server, got, write)
+					}
+				}
+			}
+			if got := tripsIn(stop()); got > 2 {
+				t.Errorf("%s took %d round trips beside readers, want at most 2", write, got)
+			}
+		}
+	})
+}
+
+func TestReadAcross_NeedsNoReservationIfOneNodeLeadsAllBusyPartitions(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) { c.ReadConsistency = "lease" }
+		z := newZones(m)
+		stop := z.repeat("INCR $a; INCR $x; INCR $y")
+		for _, server := range z.servers {
+			if got := z.measure(server, []string{"MGET $a $x $y"}); got > 3 {
+				t.Errorf("MGET at %s took %d round trips, want at most 3", server, got)
+			}
+		}
+		if got := tripsIn(stop()); got > 1 {
+			t.Errorf("INCR took %d round trips beside readers, want 1", got)
+		}
+	})
+}
+
+// One client writes, so the keys pass through a known sequence of states. Each read must return one of the states
+// that can have been current during it. The links keep changing, so the replicas of a node lag by different amounts.
+func TestReadAcross_ShowsOneMoment(t *testing.T) {
+	inEachPlacement(t, func(t *testing.T, z *zones) {
+		rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+		keys := strings.Fields(z.keys.Replace("$a $b $x $y"))
+		z.send(resptest.Dial(t, z.servers[0]), "DEL $a $b $x $y")
+		values := slices.Repeat([]string{"$-1\r\n"}, len(keys))
+		state := func() string { return fmt.Sprintf("*%d\r\n%s", len(keys), strings.Join(values, "")) }
+
+		var mu sync.Mutex
+		states := []string{state()} // guarded by mu; the last one may belong to a write in progress
+		acknowledged := 0           // guarded by mu; an index into states
+		end := time.Now().Add(suite.Size(10*time.Second, time.Minute))
+		var others sync.WaitGroup
+		for _, server := range []string{addrOf(0), addrOf(1), addrOf(2), routerAddr} {
+			for _, read := range []string{"MGET", `EVAL_RO "return redis.call('MGET', unpack(ARGV))" 0`} {
+				c := resptest.Dial(t, server)
+				others.Go(func() {
+					for ; time.Now().Before(end); time.Sleep(roundTrip) {
+						mu.Lock()
+						oldest := acknowledged
+						mu.Unlock()
+						got := c.Do(read + " " + strings.Join(keys, " "))
+						mu.Lock()
+						possible := states[oldest:]
+						mu.Unlock()
+						if !slices.Contains(possible, got) {
+							t.Errorf("%s at %s returned %q, want one of %q", read, server, got, possible)
+							return
+						}
+					}
+				})
+			}
+		}
+		others.Go(func() {
+			for partition := range 3 {
+				time.Sleep(time.Until(end) / 4)
+				z.admin(fmt.Sprintf(`{"op":"split","partition":%d}`, partition))
+			}
+		})
+
+		writers := []*resptest.Client{resptest.Dial(t, addrOf(0)), resptest.Dial(t, addrOf(1)), resptest.Dial(t, addrOf(2))}
+		for time.Now().Before(end) {
+			// In each phase, one link is slow, and one key gets most writes or all of them.
+			near, far, busy := rng.IntN(3), 1+rng.IntN(2), rng.IntN(len(keys))
+			for i := range 3 {
+				z.setLink(hostOf(i), hostOf((i+1)%3), workingLink)
+			}
+			z.setLink(hostOf((near+1)%3), hostOf((near+1+far)%3), simnet.Path{Latency: roundTrip})
+			otherKeys := []float64{0, 0.05, 0.2}[rng.IntN(3)]
+			for range 50 {
+				first, second := busy, rng.IntN(len(keys))
+				if rng.Float64() < otherKeys {
+					first = rng.IntN(len(keys))
+				}
+				value := fmt.Sprint(len(states))
+				values[first] = fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
+				write := "MSET " + keys[first] + " " + value
+				switch {
+				case rng.IntN(3) == 0:
+					values[first] = "$-1\r\n"
+					write = "DEL " + keys[first]
+				case rng.Float64() < otherKeys:
+					values[second] = values[first]
+					write += " " + keys[second] + " " + value
+				}
+				mu.Lock()
+				states = append(states, state())
+				mu.Unlock()
+				z.send(writers[near], write)
+				mu.Lock()
+				acknowledged++
+				mu.Unlock()
+			}
+		}
+		others.Wait()
+	})
+}

@@ -1,0 +1,205 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+)
+
+var updateRoundTrips = flag.Bool("update", false, "write the measured round trips to "+latencyPage)
+
+const (
+	latencyPage = "../../docs/latency.md"
+	// roundTrip is the time between two servers and back. Clients have no delay.
+	roundTrip = 16 * time.Millisecond
+)
+
+// operation is a row of the table in latencyPage, which holds the expected numbers.
+type operation struct {
+	name string
+	// steps are sent one after the other. The commands of a step are separated by semicolons, and form a pipeline.
+	// $a and $b are keys of one partition, and $x and $y are in two other partitions.
+	steps []string
+	// beside is a step that other clients repeat during the measurement, or empty.
+	beside string
+}
+
+func pipelineOf(n int, commands string) []string {
+	return []string{strings.Join(slices.Repeat([]string{commands}, n), "; ")}
+}
+
+const (
+	getTwo  = `EVAL_RO "return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}" 2 `
+	incrTwo = `EVAL "return {redis.call('INCR', KEYS[1]), redis.call('INCR', KEYS[2])}" 2 `
+)
+
+var operations = []operation{
+	{name: "`GET`", steps: []string{"GET $a"}},
+	{name: "`SET`", steps: []string{"SET $a 1"}},
+	{name: "a transaction that writes", steps: []string{"MULTI; INCR $a; INCR $b; EXEC"}},
+	{name: "a script that writes", steps: []string{incrTwo + "$a $b"}},
+	{name: "`EVAL_RO`", steps: []string{getTwo + "$a $b"}},
+	{name: "`WATCH`, `GET`, and then a transaction", steps: []string{"WATCH $a", "GET $a", "MULTI; SET $a 1; EXEC"}},
+	{name: "`MGET` across partitions", steps: []string{"MGET $a $x $y"}},
+	{name: "the same while one of its keys is busy", steps: []string{"MGET $a $x $y"}, beside: "INCR $x"},
+	{name: "a read-only transaction across partitions", steps: []string{"MULTI; GET $a; GET $x; EXEC"}},
+	{name: "`EVAL_RO` across partitions", steps: []string{getTwo + "$a $x"}},
+	{name: "`MSET` across partitions", steps: []string{"MSET $a 1 $x 1 $y 1"}},
+	{name: "a script that writes across partitions", steps: []string{incrTwo + "$a $x"}},
+	{name: "`PUBLISH`", steps: []string{"PUBLISH news 1"}},
+	{name: "a script that publishes",
+		steps: []string{`EVAL "return redis.call('PUBLISH', 'news', redis.call('INCR', KEYS[1]))" 1 $a`}},
+	{name: "a pipeline of 20 × `PUBLISH`", steps: pipelineOf(20, "PUBLISH news 1")},
+	{name: "a pipeline of 10 × (`SET`, `GET`)", steps: pipelineOf(10, "SET $a 1; GET $a")},
+	{name: "a pipeline of 10 × (`HSET`, `HGETALL`)", steps: pipelineOf(10, "HSET $a:hash f 1; HGETALL $a:hash")},
+	{name: "a pipeline of 10 × (`GET`, `LPOP`)", steps: pipelineOf(10, "GET $a; LPOP $a:list")},
+	{name: "a pipeline of 10 × (`SET`, `PUBLISH`)", steps: pipelineOf(10, "SET $a 1; PUBLISH news 1")},
+	{name: "a pipeline of 10 × (`SET`, `MGET` across partitions)", steps: pipelineOf(10, "SET $b 1; MGET $a $x")},
+	{name: "one page of `SCAN`", steps: []string{"SCAN 0 COUNT 1"}},
+	{name: "a `SCAN` through all 12 partitions", steps: []string{"SCAN 0 COUNT 1000"}},
+	{name: "`INFO`", steps: []string{"INFO"}},
+}
+
+// zones is a cluster of 12 partitions whose nodes and router are a roundTrip away from each other.
+type zones struct {
+	*machines
+	// servers are the addresses of the leader of partition 0, of another node, and of the router.
+	servers [3]string
+	keys    *strings.Replacer
+}
+
+func newZones(m *machines) *zones {
+	adjust := m.adjust
+	m.adjust = func(i int, c *vegadb.Config) {
+		c.Partitions = spreadPartitions
+		c.Fsync = "never"
+		if adjust != nil {
+			adjust(i, c)
+		}
+	}
+	m.form()
+	m.startRouter()
+	m.network.SetDefault(simnet.Path{Latency: roundTrip / 2})
+	for _, server := range []string{hostOf(0), hostOf(1), hostOf(2), routerHost} {
+		m.setLink("10.0.1.1", server, simnet.Path{})
+	}
+	leader := int(m.leaders(0)[0][len("db")] - '1')
+	tag := func(partition int) string { return "{" + keyInPartition("t", partition) + "}" }
+	z := &zones{machines: m, servers: [3]string{addrOf(leader), addrOf((leader + 1) % 3), routerAddr}}
+	z.keys = strings.NewReplacer("$a", tag(0)+"a", "$b", tag(0)+"b", "$x", tag(1)+"x", "$y", tag(2)+"y")
+	for range 20 { // a page of SCAN ends early only if there are keys
+		z.send(resptest.Dial(m.t, z.servers[0]), fmt.Sprintf("MSET $a 1 $b 1 $x 1 $y 1 $a%d 1", time.Now().UnixNano()))
+	}
+	return z
+}
+
+// send executes a step of an operation.
+func (z *zones) send(c *resptest.Client, step string) {
+	commands := strings.Split(z.keys.Replace(step), "; ")
+	c.SendAll(commands...)
+	for _, reply := range c.ReceiveN(len(commands)) {
+		if !resptest.Match(reply, resptest.Any) {
+			z.t.Errorf("%s returned %q", step, reply)
+		}
+	}
+}
+
+// repeat executes a step several times per round trip, until the returned function is called. That function
+// returns the longest time that the step took.
+func (z *zones) repeat(step string) (stop func() time.Duration) {
+	var clients sync.WaitGroup
+	var longest [4]time.Duration
+	done := make(chan struct{})
+	for i := range longest {
+		c := resptest.Dial(z.t, z.servers[0])
+		time.Sleep(roundTrip / time.Duration(len(longest)))
+		clients.Go(func() {
+			for {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				began := time.Now()
+				z.send(c, step)
+				longest[i] = max(longest[i], time.Since(began))
+			}
+		})
+	}
+	return func() time.Duration {
+		close(done)
+		clients.Wait()
+		return slices.Max(longest[:])
+	}
+}
+
+func tripsIn(d time.Duration) int { return int(math.Round(float64(d) / float64(roundTrip))) }
+
+// measure returns the round trips of an operation at a server. The fastest of several runs counts, because the
+// first one may open connections, and others may wait behind background work.
+func (z *zones) measure(server string, steps []string) int {
+	c := resptest.Dial(z.t, server)
+	defer c.Close()
+	fastest := time.Hour
+	for range 5 {
+		time.Sleep(4 * roundTrip) // the previous run has then released its locks
+		began := time.Now()
+		for _, step := range steps {
+			z.send(c, step)
+		}
+		fastest = min(fastest, time.Since(began))
+	}
+	return tripsIn(fastest)
+}
+
+// After an intended change, run this test with -update, and review the diff of the page.
+func TestRoundTrips_AreAsDocumented(t *testing.T) {
+	page, err := os.ReadFile(latencyPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const header = "| operation | at the leader | at a follower | at a router |\n| --- | --: | --: | --: |\n"
+	before, rest, found := strings.Cut(string(page), header)
+	documented, after, _ := strings.Cut(rest, "\n\n")
+	if !found {
+		t.Fatalf("%s has no table with the header %q", latencyPage, header)
+	}
+	onMachines(t, func(t *testing.T, m *machines) {
+		z := newZones(m)
+		var rows []string
+		for _, op := range operations {
+			stop := func() time.Duration { return 0 }
+			if op.beside != "" {
+				stop = z.repeat(op.beside)
+			}
+			row := "| " + op.name + " |"
+			for _, server := range z.servers {
+				row += fmt.Sprintf(" %d |", z.measure(server, op.steps))
+			}
+			stop()
+			rows = append(rows, row)
+		}
+		measured := strings.Join(rows, "\n")
+		if *updateRoundTrips {
+			if err := os.WriteFile(latencyPage, []byte(before+header+measured+"\n\n"+after), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		} else if measured != documented {
+			changed := slices.DeleteFunc(rows, func(row string) bool { return strings.Contains(documented, row) })
+			t.Errorf("%s differs from the measurement; use -update if that is intended. The new rows are:\n%s",
+				latencyPage, strings.Join(changed, "\n"))
+		}
+	})
+}
