@@ -52,7 +52,7 @@ func (r *checkResult) encode(out *exchange.Writer) {
 	}
 }
 
-// decodeResult decodes the answer to a request of the kind Confirm or ConfirmRead.
+// decodeResult decodes the reply to a Confirm or ConfirmRead request.
 func decodeResult(kind exchange.Kind, in *exchange.Reader) (r checkResult) {
 	if kind == exchange.ConfirmRead {
 		r.clock = int64(in.Number())
@@ -65,7 +65,7 @@ func decodeResult(kind exchange.Kind, in *exchange.Reader) (r checkResult) {
 	return r
 }
 
-// confirm answers a request Confirm.
+// confirm handles a Confirm request.
 func (s *Service) confirm(
 	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {
@@ -74,7 +74,7 @@ func (s *Service) confirm(
 	return err
 }
 
-// confirmRead answers a request ConfirmRead.
+// confirmRead handles a ConfirmRead request.
 func (s *Service) confirmRead(
 	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {
@@ -108,7 +108,7 @@ type barrier struct {
 }
 
 // beginBarrier requests a read barrier without waiting for it, so that several barriers can share a read round.
-// level and arg are those of partition.Reader.BeginRead.
+// level and arg are passed to partition.Reader.BeginRead.
 func beginBarrier(data *dataset.Dataset, p *partition.Partition, level wire.Consistency, arg uint64) *barrier {
 	b := &barrier{data: data, replica: p, result: make(chan error, 1)}
 	var err error

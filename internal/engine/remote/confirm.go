@@ -202,7 +202,7 @@ func (c *Confirmation) ShowsOneMoment(keys []string, earlier *Confirmation) bool
 	number := busy[0].Partition
 	first := earlier.partitions[number]
 	second := c.partitions[number]
-	// A partition has no clock if its check has failed, or if an older release has answered it.
+	// A partition has no clock if its check has failed, or if a node of an older release has run it.
 	if first.clock == 0 || second.clock == 0 || second.since < first.index {
 		return false
 	}
