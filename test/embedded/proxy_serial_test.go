@@ -28,7 +28,7 @@ var (
 	writeKinds = []string{
 		"INCR s#", "HSET h# f #", "LPOP l#", "RPUSH l# #", "ZADD z# 1 #", "MSET s# 1 s#0 2", "DEL l# z#",
 		"MULTI;INCR s#;RPUSH l# 1;EXEC", `EVAL "return redis.call('INCR', KEYS[1])" 1 s#`,
-		`EVAL "return redis.call('INCR', 's#')" 0`,
+		`EVAL "return redis.call('INCR', 's#')" 0`, "PUBLISH news #",
 	}
 	allKinds = slices.Concat(readKinds, writeKinds)
 )
