@@ -95,8 +95,8 @@ type State interface {
 }
 
 // Announce gets the encoded wire.Announcement of a log entry that a replica has just applied, with the entry's
-// index and its timestamp in unix ms. It must neither block nor keep the announcement.
-type Announce func(partition int, index uint64, timestamp int64, announcement []byte)
+// index. It must neither block nor keep the announcement.
+type Announce func(partition int, index uint64, announcement []byte)
 
 // Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.
 type Log interface {

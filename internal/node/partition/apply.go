@@ -89,7 +89,7 @@ func (m *machine) Refusal(err error) error {
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announce != nil {
-		p.set.announce(p.Number, index, command.Timestamp(entry), announcement)
+		p.set.announce(p.Number, index, announcement)
 	}
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)
 	if f != nil && p.set.NewSpill != nil {

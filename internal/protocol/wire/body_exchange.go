@@ -42,12 +42,13 @@ func (m *Message) code(c *codec) {
 // partitions, each of their entries has all the messages.
 type Announcement struct {
 	Token       uint64 // a random number that identifies the commit
+	Time        uint64 // when the commit was executed, in unix ms
 	Part, Parts uint64 // this entry is number Part of Parts, counted from 0
 	Messages    []Message
 }
 
 func (a *Announcement) code(c *codec) {
-	c.numbers(&a.Token, &a.Part, &a.Parts)
+	c.numbers(&a.Token, &a.Time, &a.Part, &a.Parts)
 	codeList(c, &a.Messages)
 }
 
@@ -96,7 +97,7 @@ type Record struct {
 	// Mark names the messages or an event, so that other records can wait for it. Both detect duplicates.
 	Entry Position
 	Mark  uint64
-	// Logged is the timestamp of the log entry in unix ms, if the entry is older than the sender's process.
+	// Logged is Announcement.Time, if the commit is older than the sender's process.
 	Logged        uint64
 	Messages      []Message
 	Server        uint64 // the owner of the subscriptions

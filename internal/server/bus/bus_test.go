@@ -145,9 +145,10 @@ func (c *cluster) publish(at int, payload string) (int64, error) {
 
 // apply applies a log entry with one message at some nodes.
 func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
+	a.Time = uint64(time.Now().UnixMilli())
 	a.Messages = []wire.Message{message(payload)}
 	for _, i := range nodes {
-		if err := c.server(i).Applied(partition, index, time.Now().UnixMilli(), a.Append(nil)); err != nil {
+		if err := c.server(i).Applied(partition, index, a.Append(nil)); err != nil {
 			c.t.Fatalf("Applied: %v", err)
 		}
 	}
@@ -335,7 +336,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newCluster(t, 1, 1, 0).servers[0]
-			_ = s.Applied(0, 1, 1, body)
+			_ = s.Applied(0, 1, body)
 			if reply, _, err := s.Serve(t.Context(), body); err == nil && new(wire.Exchange).Decode(reply) != nil {
 				t.Errorf("the reply %x is invalid", reply)
 			}

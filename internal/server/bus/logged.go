@@ -36,7 +36,6 @@ type inbox struct {
 type applied struct {
 	partition int
 	index     uint64
-	timestamp int64
 	wire.Announcement
 }
 
@@ -89,12 +88,16 @@ func (b *Bus) Expect(token uint64) {
 	b.activate()
 }
 
-// Applied queues the messages of a log entry that this node has just applied. timestamp is in unix ms.
-// announcement is an encoded wire.Announcement, which Applied copies. It does not block.
-func (b *Bus) Applied(partition int, index uint64, timestamp int64, announcement []byte) error {
-	a := applied{partition: partition, index: index, timestamp: timestamp}
+// Applied queues the messages of a log entry that this node has just applied. announcement is an encoded
+// wire.Announcement, which Applied copies. It does not block.
+func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
+	a := applied{partition: partition, index: index}
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
+	}
+	// A node that replays its log at startup only needs the messages that may not have been sent before it stopped.
+	if b.o.Starting() && b.startedMs-int64(a.Time) > historyAge.Milliseconds() {
+		return nil
 	}
 	b.inbox.mu.Lock()
 	b.inbox.entries = append(b.inbox.entries, a)
@@ -153,8 +156,8 @@ func (b *Bus) enqueue(a *applied) {
 	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
 	for i, r := range divide(a.Token, a.Messages) {
 		r.Entry = wire.Position{Stream: uint64(a.partition), Seq: a.index<<chunkBits + uint64(i)}
-		if a.timestamp < b.startedMs {
-			r.Logged = uint64(a.timestamp)
+		if int64(a.Time) < b.startedMs {
+			r.Logged = a.Time
 		}
 		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence, follows: follows}
 		if i == 0 && a.Parts > 1 {

@@ -75,13 +75,8 @@ func (s *Shared) disconnectSubscribers() {
 }
 
 // announce implements nodeapi.Announce.
-func (s *Shared) announce(partition int, index uint64, timestamp int64, announcement []byte) {
-	// A node that replays its log at startup only needs the messages that may not have been sent before it stopped.
-	const recentMs = 10_000
-	if !s.Local.Ready() && s.NowMs()-timestamp > recentMs {
-		return
-	}
-	if err := s.Bus.Applied(partition, index, timestamp, announcement); err != nil {
+func (s *Shared) announce(partition int, index uint64, announcement []byte) {
+	if err := s.Bus.Applied(partition, index, announcement); err != nil {
 		s.Logger.Error("a log entry has invalid pub/sub messages", "partition", partition, "index", index, "err", err)
 	}
 }
