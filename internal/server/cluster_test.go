@@ -130,6 +130,7 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
+	p.Change(func() { p.HasLease = true })
 	here := h.KeyIn(0)
 	there := h.KeyIn(1)
 	nowhere := h.KeyIn(2)
@@ -171,6 +172,7 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.SetLeader("10.0.0.2:7000", 1)
 	p.Change(func() { p.NoReplica[2] = true })
+	p.Change(func() { p.HasLease = true })
 	here := h.KeyIn(0)
 	there := h.KeyIn(1)
 	gone := h.KeyIn(2)
@@ -193,6 +195,7 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 		{"VEGA CONSISTENCY", "bounded 250", nil},
 		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 250}}},
 		{"VEGA CONSISTENCY LEASE", "+OK", nil},
+		{"GET " + here, nil, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}},
 		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
 		{"READWRITE", "+OK", nil},
 		{"VEGA CONSISTENCY default", "+OK", nil},
