@@ -46,6 +46,9 @@ func readLevels() *Experiment {
 				Level: []history.Level{
 					history.Local, history.Bounded, history.Session, history.Lease, history.Linearizable,
 				}[row]}
+			if read.Level == history.Lease {
+				early.Level = history.Lease // the leader renews its lease only while it is used
+			}
 			o.Scenario.Clients = [][]world.Step{{home, away}, {early, read}}
 			if col == 1 {
 				o.Scenario.Clients = [][]world.Step{{home, away, read}, {early}}
