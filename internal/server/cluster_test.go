@@ -130,7 +130,6 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
-	p.Change(func() { p.HasLease = true })
 	here := h.KeyIn(0)
 	there := h.KeyIn(1)
 	nowhere := h.KeyIn(2)
