@@ -101,7 +101,7 @@ func (s *subscription) judge(m *message) string {
 		return fmt.Sprintf("2, only committed: %v arrived, but its write is not in %s", m, m.list)
 	case s.got[i].announced != 0 && s.got[i].announced != m.position:
 		return fmt.Sprintf("2, only committed: %v arrived from an attempt that made write %d", m, s.got[i].announced)
-	case overtaking >= 0:
+	case overtaking >= 0 && m.sentAt > s.confirmedAt: // a commit from before a power cut may still be recovered
 		return fmt.Sprintf("3, order: %v arrived after %v", m, earlier[overtaking])
 	}
 	return ""

@@ -121,6 +121,8 @@ type Partitions interface {
 	MaxPartitions() int
 	Leads(partition int) bool
 	HasReplica(partition int) bool
+	// AppliedIndex returns the index of the last entry that this node has applied. It does not block.
+	AppliedIndex(partition int) uint64
 	// LogPosition returns the log position of the write that has given a key this version.
 	LogPosition(partition int, version uint64) uint64
 	// Latest returns the log position that a count or a listing of all keys depends on.

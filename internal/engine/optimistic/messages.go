@@ -49,7 +49,7 @@ func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
 		b.assignToken(true)
 		b.runner.Host.ExpectMessages(b.token)
 	}
-	a := wire.Announcement{Token: b.token, Time: uint64(b.ws.now), Part: uint64(part), Parts: uint64(parts)}
+	a := wire.Announcement{Token: b.token, Part: uint64(part), Parts: uint64(parts)}
 	for _, m := range b.ws.messages {
 		a.Messages = append(a.Messages, m.Message)
 	}

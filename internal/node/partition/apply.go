@@ -103,3 +103,6 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	}
 	return f, err
 }
+
+// AppliedIndex returns the index of the last entry that Raft has applied. It does not block.
+func (p *Partition) AppliedIndex() uint64 { return p.raft.Applied() }

@@ -42,13 +42,12 @@ func (m *Message) code(c *codec) {
 // partitions, each of their entries has all the messages.
 type Announcement struct {
 	Token       uint64 // a random number that identifies the commit
-	Time        uint64 // when the commit was executed, in unix ms
 	Part, Parts uint64 // this entry is number Part of Parts, counted from 0
 	Messages    []Message
 }
 
 func (a *Announcement) code(c *codec) {
-	c.numbers(&a.Token, &a.Time, &a.Part, &a.Parts)
+	c.numbers(&a.Token, &a.Part, &a.Parts)
 	codeList(c, &a.Messages)
 }
 
@@ -95,17 +94,15 @@ type Record struct {
 	After []Position
 	// Entry is the place of the messages in a partition's log, and is zero if they are not in a log.
 	// Mark names the messages or an event, so that other records can wait for it. Both detect duplicates.
-	Entry Position
-	Mark  uint64
-	// Logged is Announcement.Time, if the commit is older than the sender's process.
-	Logged        uint64
+	Entry         Position
+	Mark          uint64
 	Messages      []Message
 	Server        uint64 // the owner of the subscriptions
 	Subscriptions []Subscription
 }
 
 func (r *Record) code(c *codec) {
-	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Stream, &r.Entry.Seq, &r.Mark, &r.Logged, &r.Server)
+	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Stream, &r.Entry.Seq, &r.Mark, &r.Server)
 	codeList(c, &r.After)
 	codeList(c, &r.Messages)
 	codeList(c, &r.Subscriptions)
@@ -113,7 +110,7 @@ func (r *Record) code(c *codec) {
 
 // Flags of an Exchange.
 const (
-	ExchangeStatus   = 1 << iota // request: return Entries too
+	ExchangeStatus   = 1 << iota // request: return Entries and Applied too
 	ExchangePull                 // request: return the records that follow Have
 	ExchangeWait                 // request: if there are no such records, wait a moment for some
 	ExchangeFilter               // request: leave out the records to which the sender has no subscription
@@ -134,6 +131,7 @@ type Exchange struct {
 	// The remaining fields are only set in replies.
 	Through   []Position // the end of the pulled records, including those that the filter has left out
 	Entries   []Position // the last Record.Entry of each partition
+	Applied   []Position // for each partition, the Record.Entry that follows the node's applied log entries
 	Receivers []Count    // for each record of the request, the subscribers of its first message
 }
 
@@ -148,6 +146,7 @@ func (e *Exchange) code(c *codec) {
 	codeList(c, &e.Records)
 	codeList(c, &e.Through)
 	codeList(c, &e.Entries)
+	codeList(c, &e.Applied)
 	codeList(c, &e.Receivers)
 }
 

@@ -46,12 +46,12 @@ type Options struct {
 	// Starting reports whether a node does not know its cluster yet, and Enabled whether it knows that all nodes
 	// support the bus. Until then, the bus sends nothing.
 	Starting, Enabled func() bool
-	// NowMs returns the time in unix ms, by the clock that gives log entries their timestamps.
-	NowMs func() int64
 	// Peers returns the IDs of all nodes other than this server. It may block.
 	Peers func(ctx context.Context) ([]string, error)
 	// Send sends an encoded wire.Exchange to a node, and returns the result of its Bus.Serve.
 	Send func(ctx context.Context, node string, body []byte) ([]byte, error)
+	// AppliedIndexes returns the index of the last applied log entry of each partition. A router has none.
+	AppliedIndexes func() []uint64
 	// Leads reports whether this node leads a partition.
 	Leads func(partition int) bool
 	// Deliver passes a message to the subscribers of this server, and Receivers counts them.
@@ -88,8 +88,9 @@ type Bus struct {
 	followedAt                            time.Time
 	// open is set while the server has missed no message since it was first in sync.
 	open bool
-	// startedMs and openedMs are the results of Options.NowMs in New, and when open was last set.
-	startedMs, openedMs int64
+	// firstEntries has, for each partition, the first Record.Entry that was not applied before the server opened.
+	// Its subscribers need no earlier messages, which nodes can send again if all of them have restarted.
+	firstEntries vector
 	// syncedAt is the latest time before which every complete record has been delivered here.
 	syncedAt time.Duration
 
@@ -113,7 +114,7 @@ type waiter struct {
 func New(o Options) *Bus {
 	b := &Bus{o: o, server: newID(), wakeup: make(chan struct{}, 1), lastTick: time.Now(), now: time.Minute}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.startedMs = o.NowMs()
+	b.firstEntries = vector{}
 	b.history.init()
 	b.outbox.restart()
 	b.tables.buffers = o.Buffers
@@ -243,7 +244,7 @@ func (b *Bus) listening() bool { return b.now < b.listenUntil }
 // listen makes the server receive all messages for a while.
 func (b *Bus) listen() {
 	if !b.listening() {
-		b.listenSince = b.now
+		b.reopen()
 	}
 	b.listenUntil = b.now + activeTime
 	b.activate()
@@ -254,8 +255,14 @@ func (b *Bus) lose() {
 	if len(b.own.counts) > 0 {
 		b.o.Disconnect()
 	}
+	b.reopen()
+}
+
+// reopen makes the server get in sync again before it confirms a subscription.
+func (b *Bus) reopen() {
 	b.open = false
 	b.listenSince = b.now
+	clear(b.firstEntries)
 }
 
 // await adds a waiter.

@@ -58,11 +58,11 @@ func (c *cluster) intN(n int) int       { return locked(c, func() int { return c
 func (c *cluster) start(i int) {
 	s := new(server)
 	s.Bus = New(Options{
-		Router:   i >= c.nodes,
-		Buffers:  budget.New(func() int64 { return 1 << 30 }),
-		Enabled:  func() bool { return true },
-		Starting: func() bool { return false },
-		NowMs:    func() int64 { return time.Now().UnixMilli() },
+		Router:         i >= c.nodes,
+		Buffers:        budget.New(func() int64 { return 1 << 30 }),
+		Enabled:        func() bool { return true },
+		Starting:       func() bool { return false },
+		AppliedIndexes: func() []uint64 { return nil },
 		Peers: func(context.Context) (ids []string, _ error) {
 			for n := range c.nodes {
 				if n != i {
@@ -145,7 +145,6 @@ func (c *cluster) publish(at int, payload string) (int64, error) {
 
 // apply applies a log entry with one message at some nodes.
 func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
-	a.Time = uint64(time.Now().UnixMilli())
 	a.Messages = []wire.Message{message(payload)}
 	for _, i := range nodes {
 		if err := c.server(i).Applied(partition, index, a.Append(nil)); err != nil {

@@ -153,7 +153,8 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	// Several replicas can send the messages of a log entry, and so can each partition of a commit.
 	isDuplicate := h.hasMark(r.Mark)
 	if r.Entry.Seq != 0 {
-		isDuplicate = isDuplicate || r.Entry.Seq <= h.entries[r.Entry.Stream]
+		partition := r.Entry.Stream
+		isDuplicate = isDuplicate || r.Entry.Seq <= h.entries[partition] || r.Entry.Seq < b.firstEntries[partition]
 		h.entries.merge(r.Entry)
 	}
 	if r.Mark != 0 {
@@ -167,9 +168,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 		b.lose()
 	}
 	isForOthers := r.Flags&wire.RecordForRouters != 0 && !b.o.Router
-	// After a restart of the whole cluster, no server remembers which of the logged messages it has delivered.
-	predatesSubscribers := r.Logged != 0 && (!b.open || int64(r.Logged) < b.openedMs)
-	if !isDuplicate && !isForOthers && !predatesSubscribers && !silently {
+	if !isDuplicate && !isForOthers && !silently {
 		for i := range r.Messages {
 			b.o.Deliver(&r.Messages[i])
 		}
@@ -295,6 +294,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 	out.Have = b.have(listedAge)
 	if in.Flags&wire.ExchangeStatus != 0 || out.Flags&wire.ExchangeGap != 0 {
 		out.Entries = b.history.entries.list()
+		out.Applied = b.appliedEntries()
 	}
 	b.unlock()
 	return out.Append(nil), position, nil

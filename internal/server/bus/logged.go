@@ -95,15 +95,19 @@ func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
 	}
-	// A node that replays its log at startup only needs the messages that may not have been sent before it stopped.
-	if b.o.Starting() && b.startedMs-int64(a.Time) > historyAge.Milliseconds() {
-		return nil
-	}
 	b.inbox.mu.Lock()
 	b.inbox.entries = append(b.inbox.entries, a)
 	b.inbox.mu.Unlock()
 	b.wake()
 	return nil
+}
+
+// appliedEntries returns, for each partition, the lowest Record.Entry that this node has not applied.
+func (b *Bus) appliedEntries() (positions []wire.Position) {
+	for partition, index := range b.o.AppliedIndexes() {
+		positions = append(positions, wire.Position{Stream: uint64(partition), Seq: (index + 1) << chunkBits})
+	}
+	return positions
 }
 
 func (b *Bus) takeInbox() {
@@ -156,9 +160,6 @@ func (b *Bus) enqueue(a *applied) {
 	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
 	for i, r := range divide(a.Token, a.Messages) {
 		r.Entry = wire.Position{Stream: uint64(a.partition), Seq: a.index<<chunkBits + uint64(i)}
-		if int64(a.Time) < b.startedMs {
-			r.Logged = a.Time
-		}
 		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence, follows: follows}
 		if i == 0 && a.Parts > 1 {
 			c.ownMark = a.Token + 1 + a.Part

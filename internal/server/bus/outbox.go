@@ -273,6 +273,9 @@ func (b *Bus) fail() {
 		b.endOldest(ErrUnconfirmed)
 	}
 	b.restartStream()
+	if b.o.Router { // all nodes may have restarted, and a router cannot send them the records that it has followed
+		o.named.merge(b.have(forgetAge)...)
+	}
 	o.isolated = true
 	o.failedAt = b.now
 	o.wanted = o.fences + 1 // the earlier ones will never be complete

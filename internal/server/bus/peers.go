@@ -143,7 +143,7 @@ func (b *Bus) checkSync() {
 		b.open = false
 	case !b.open:
 		b.open = b.syncedAt >= b.listenSince
-		b.openedMs = b.o.NowMs()
+		b.firstEntries.merge(b.appliedEntries()...)
 	case b.now-b.syncedAt > lossTimeout:
 		b.lose()
 	}
@@ -319,6 +319,9 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(repl
 		if p.server != reply.Server && p.server != 0 {
 			p.restartedAt = b.now
 			p.status = nil
+		}
+		if !b.open && sentAt >= b.listenSince {
+			b.firstEntries.merge(reply.Applied...)
 		}
 		p.server = reply.Server
 		p.heardAt = b.now

@@ -97,6 +97,8 @@ func (p *partitions) MaxPartitions() int            { return len(p.all) }
 func (p *partitions) Leads(partition int) bool      { return p.leadership.Leads(p.all[partition]) }
 func (p *partitions) HasReplica(partition int) bool { return p.leadership.HasReplica(p.all[partition]) }
 
+func (p *partitions) AppliedIndex(partition int) uint64 { return p.all[partition].AppliedIndex() }
+
 func (p *partitions) LogPosition(partition int, version uint64) uint64 {
 	return p.all[partition].Found(version)
 }

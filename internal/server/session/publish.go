@@ -29,13 +29,13 @@ func (s *Shared) Starting() bool { return s.HasNode() && (!s.Local.Ready() || !s
 
 func (s *Shared) newBus() *bus.Bus {
 	return bus.New(bus.Options{
-		Router:     !s.HasNode(),
-		Standalone: !s.HasProxy(),
-		Buffers:    s.Buffers,
-		Enabled:    func() bool { return !s.Starting() && s.ClusterVersion() >= clusterversion.V4 },
-		Starting:   s.Starting,
-		NowMs:      s.NowMs,
-		Peers:      s.otherNodes,
+		Router:         !s.HasNode(),
+		Standalone:     !s.HasProxy(),
+		Buffers:        s.Buffers,
+		Enabled:        func() bool { return !s.Starting() && s.ClusterVersion() >= clusterversion.V4 },
+		Starting:       s.Starting,
+		AppliedIndexes: s.appliedIndexes,
+		Peers:          s.otherNodes,
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
 			return s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
 		},
@@ -63,6 +63,14 @@ func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
 		}
 	}
 	return ids, nil
+}
+
+func (s *Shared) appliedIndexes() []uint64 {
+	indexes := make([]uint64, s.PartitionCount())
+	for partition := range indexes {
+		indexes[partition] = s.Local.Partitions.AppliedIndex(partition)
+	}
+	return indexes
 }
 
 func (s *Shared) disconnectSubscribers() {
