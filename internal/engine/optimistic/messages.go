@@ -21,7 +21,6 @@ type messageState struct {
 	// ofEarlierAttempt is set if the job got the stored reply of an attempt that may have published.
 	ofEarlierAttempt bool
 	token            uint64 // identifies the commit; it is 0 until there is one
-	logged           bool   // the messages are in the log, so they will be delivered whatever happens
 }
 
 // publish keeps a message until the job has committed. The reply is the number of subscribers at this moment.
@@ -46,7 +45,7 @@ func (b *batch) logsMessages() bool {
 // appendMessages appends the messages of the batch to the ops of one of its entries.
 func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
 	if part == 0 {
-		b.assignToken(true)
+		b.assignToken()
 		b.runner.Host.ExpectMessages(b.token)
 	}
 	a := wire.Announcement{Token: b.token, Part: uint64(part), Parts: uint64(parts)}
@@ -56,13 +55,12 @@ func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
 	return command.AppendAnnounce(ops, a.Append(nil))
 }
 
-func (b *batch) assignToken(logged bool) {
+func (b *batch) assignToken() {
 	b.token = rand.Uint64()>>1 + 1 // the bus adds small numbers to it, and reserves 0
 	b.published = true
 	for _, j := range b.jobs {
 		if j.messages.published {
 			j.messages.token = b.token
-			j.messages.logged = logged
 		}
 	}
 }
@@ -81,7 +79,7 @@ func (b *batch) publishUnlogged() {
 	}
 	var token uint64
 	if b.logsMessages() {
-		b.assignToken(false)
+		b.assignToken()
 		token = b.token
 	}
 	b.runner.Host.Publish(b.runner.Ctx, token, b.ws.messages, b.position)
@@ -100,7 +98,7 @@ func (j *job) awaitMessages() bool {
 		return false
 	}
 	e.Host.AwaitMessages(m.token, func(err error) {
-		if err != nil && m.published && !m.logged {
+		if err != nil { // the outcome counts as unknown, so a client with an idempotency key retries
 			j.fail(err)
 		}
 		j.done()

@@ -132,6 +132,7 @@ type Exchange struct {
 	Through   []Position // the end of the pulled records, including those that the filter has left out
 	Entries   []Position // the last Record.Entry of each partition
 	Applied   []Position // for each partition, the Record.Entry that follows the node's applied log entries
+	Queued    []Position // for each partition, the first Record.Entry that the node has applied but not received
 	Receivers []Count    // for each record of the request, the subscribers of its first message
 }
 
@@ -147,6 +148,7 @@ func (e *Exchange) code(c *codec) {
 	codeList(c, &e.Through)
 	codeList(c, &e.Entries)
 	codeList(c, &e.Applied)
+	codeList(c, &e.Queued)
 	codeList(c, &e.Receivers)
 }
 

@@ -312,6 +312,16 @@ func TestApplied_ReplicasSendWhatTheLeaderHasNot(t *testing.T) {
 	})
 }
 
+func TestApplied_ALeaderWaitsForTheMessagesThatItsSnapshotSkipped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.subscribe(0, 1, 2)
+		c.apply(0, 7, wire.Announcement{Token: 1 << 20, Parts: 1}, "skipped", 1)
+		c.apply(0, 9, wire.Announcement{Token: 2 << 20, Parts: 1}, "next", 0, 1)
+		c.want([]string{"skipped", "next"}, 0, 1, 2)
+	})
+}
+
 func TestApplied_ACommitAcrossPartitionsKeepsItsPlaceInBothLogs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)

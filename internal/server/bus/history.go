@@ -292,6 +292,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 		}
 	}
 	out.Have = b.have(listedAge)
+	out.Queued = b.queuedEntries()
 	if in.Flags&wire.ExchangeStatus != 0 || out.Flags&wire.ExchangeGap != 0 {
 		out.Entries = b.history.entries.list()
 		out.Applied = b.appliedEntries()

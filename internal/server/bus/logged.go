@@ -110,6 +110,17 @@ func (b *Bus) appliedEntries() (positions []wire.Position) {
 	return positions
 }
 
+// queuedEntries returns the Record.Entry of the first chunk in each queue.
+func (b *Bus) queuedEntries() (positions []wire.Position) {
+	b.takeInbox()
+	for _, q := range b.queues.byPartition {
+		if len(q.chunks) > 0 {
+			positions = append(positions, q.chunks[0].record.Entry)
+		}
+	}
+	return positions
+}
+
 func (b *Bus) takeInbox() {
 	b.inbox.mu.Lock()
 	entries := b.inbox.entries
@@ -234,6 +245,14 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	}
 	if o.fenced < c.fence { // the client's previous message may not have arrived here yet
 		o.wanted = max(o.wanted, c.fence)
+		return false
+	}
+	// If this replica has installed a snapshot, another one may still have to send messages that the snapshot skipped.
+	hasEarlier := func(p *peer) bool {
+		first := seqOf(p.queued, uint64(partition))
+		return !p.failing && first > b.history.entries[uint64(partition)] && first < c.record.Entry.Seq
+	}
+	if q.sent == 0 && slices.ContainsFunc(b.peers.all, hasEarlier) {
 		return false
 	}
 	patient := b.now-c.at < orderTimeout

@@ -38,6 +38,7 @@ type peer struct {
 	restartedAt time.Duration
 	failing     bool // the last request has failed
 	heardAt     time.Duration
+	queued      []wire.Position // wire.Exchange.Queued of the last reply
 
 	progress
 	sent   uint64
@@ -325,6 +326,7 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(repl
 		}
 		p.server = reply.Server
 		p.heardAt = b.now
+		p.queued = reply.Queued
 		if seqOf(reply.Have, complete.Stream) >= complete.Seq || b.lastTick.Sub(o.lastAt) > retireAge {
 			p.lagging = false
 		}
