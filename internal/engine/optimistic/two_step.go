@@ -30,13 +30,10 @@ func (e *Runner) levelOf(r *request.Request) wire.Consistency {
 	if level == wire.ConsistencyDefault {
 		level, _ = request.DefaultLevel(e.Live.Current())
 	}
-	switch {
-	case level == wire.Linearizable, len(r.Checks) > 0: // the checks of WATCH never rely on a lease
-		return wire.Linearizable
-	case level == wire.Local && !r.Blocks():
+	if level == wire.Local && !r.Blocks() && len(r.Checks) == 0 {
 		return wire.Local
 	}
-	return wire.Lease // only a barrier makes a read atomic, so the levels in between get one, too
+	return e.LeaderLevel(r) // only a barrier makes a read atomic, so the levels in between get one, too
 }
 
 // confirmEach is the second step for TwoStep jobs. They do not depend on each other, so only the jobs with a
