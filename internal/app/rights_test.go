@@ -410,6 +410,7 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 			wire.OpSnapshot: administers, wire.OpFlush: administers, wire.OpAdmin: administers, wire.OpBackup: administers,
 			wire.OpPut: writes, wire.OpDelete: writes, wire.OpIncrement: writes, wire.OpExpire: writes,
 			wire.OpPersist: writes, wire.OpWriteBatch: writes, wire.OpPublish: writes, wire.OpRouter: administers,
+			wire.OpExchange: administers,
 		}
 		for port, addr := range c.ports {
 			for _, u := range testUsers {

@@ -77,7 +77,7 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 			{"INCR {a}; INCR {b}", "direct", "coordinator"},
 			{"RENAME {a} {b}", "job", "coordinator"},
 			{"INCR {a}; LRANGE {a}list 0 -1", "job", "job"},
-			{"INCR {a}; PUBLISH channel message", "direct", "job"},
+			{"INCR {a}; PUBLISH channel message", "job", "job"},
 			{"INCR {a}; EVAL return 0", "job", "job"},
 			{"EVAL return 1 {a}", "script", "script"},
 			{"DBSIZE", "other", "other"},

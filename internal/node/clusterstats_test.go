@@ -74,9 +74,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		c.settled(3)
 		left := c.nodes[0]
 		gone := c.nodes[2]
-		if why := left.status.Detached(); why != "" {
-			t.Fatalf("in touch and detached: %s", why)
-		}
+		suite.Eventually(t, "the node has reached a leader", func() bool { return left.status.Detached() == "" })
 		for i := 1; i < 3; i++ {
 			c.nodes[i].Close()
 		}

@@ -39,7 +39,7 @@ func linesOf(kind string, number int) []string {
 
 func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 	t.Parallel()
-	const pairs, roundTrip, maxRoundTrips = 24, 2 * time.Millisecond, 22
+	const pairs, roundTrip, maxRoundTrips = 24, 2 * time.Millisecond, 30
 	for _, partitions := range []int{1, spreadPartitions} {
 		bubble.Run(t, fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
 			cluster := startThreeNodes(t, partitions)

@@ -100,6 +100,7 @@ func TestStatus_FailsIfTheNodesSeeDifferentFolders(t *testing.T) {
 		}
 		cluster := vegadbtest.StartCluster(t, 2, w.useStore, func(c *vegadb.Config) { c.ObjectStore = open })
 		w.connect(cluster.Addrs()...)
+		w.set("leaders", "spread") // only leaders upload
 		w.set("archive", place)
 		w.awaitProblem("all nodes must see the same place")
 	})

@@ -33,6 +33,7 @@ type setup struct {
 	replicas   int
 	partitions int           // of VegaDB; 0: its default
 	syncDelay  time.Duration // added to each sync
+	noLease    bool          // VegaDB confirms each read with a majority, as etcd does
 	// inContainers limits each server to containerBytes. VegaDB then chooses its own limit for the data,
 	// and Redis gets three quarters as its maxmemory.
 	inContainers bool
@@ -160,6 +161,9 @@ func (b *bench) vega(name, program string) product {
 		}
 		if u.fsync == "" && !u.snapshots {
 			o.Args = append(o.Args, "--in-memory")
+		}
+		if u.noLease {
+			o.Args = append(o.Args, "--read-consistency=linearizable")
 		}
 		if !o.Standalone {
 			o.Nodes = 3

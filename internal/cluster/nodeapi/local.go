@@ -88,15 +88,19 @@ type State interface {
 	KeyspaceEvents() string
 	// Observation reports changes of keys.
 	Observation() *store.Observation
-	// OnAnnouncement sets the function that gets the pub/sub messages of log entries.
-	OnAnnouncement(f Announce)
+	// SetAnnouncer must be called before the log is replayed.
+	SetAnnouncer(a Announcer)
 	// VersionOffset returns the number that is added to a log index to get the version that clients see.
 	VersionOffset() wire.VersionOffset
 }
 
-// Announce gets the encoded wire.Announcement of a log entry that a replica has just applied, with the entry's
-// index. It must neither block nor keep the announcement.
-type Announce func(partition int, index uint64, announcement []byte)
+// Announcer gets the pub/sub messages of the log entries that a node applies. Its methods must not block.
+type Announcer interface {
+	// Applied gets the encoded wire.Announcement of an entry, and must not keep it. An error means that it is invalid.
+	Applied(partition int, index uint64, announcement []byte) error
+	// Split reports that later writes to some keys of parent will be in the log of child.
+	Split(parent, child int)
+}
 
 // Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.
 type Log interface {

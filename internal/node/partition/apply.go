@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -88,10 +89,13 @@ func (m *machine) Refusal(err error) error {
 // statemachine.Group.Apply advances the log time and detects retries, and command.Applier.Apply changes the table.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
-	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announce != nil {
-		p.set.announce(p.Number, index, announcement)
-	}
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)
+	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announcer != nil {
+		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, announcement))
+	}
+	if f != nil && p.set.announcer != nil {
+		p.set.announcer.Split(p.Number, f.Into)
+	}
 	if f != nil && p.set.NewSpill != nil {
 		f.View.SpillTo(p.set.NewSpill(p.position()))
 	}

@@ -46,6 +46,9 @@ type Options struct {
 	// Starting reports whether a node does not know its cluster yet, and Enabled whether it knows that all nodes
 	// support the bus. Until then, the bus sends nothing.
 	Starting, Enabled func() bool
+	// Epoch returns a context that ends when the server finds that it has checked permissions by outdated users.
+	// The messages that it has accepted until then are not sent any more.
+	Epoch func() context.Context
 	// Peers returns the IDs of all nodes other than this server. It may block.
 	Peers func(ctx context.Context) ([]string, error)
 	// Send sends an encoded wire.Exchange to a node, and returns the result of its Bus.Serve.
@@ -81,6 +84,7 @@ type Bus struct {
 	followed atomic.Bool
 
 	mu       sync.Mutex
+	epoch    context.Context // in which the records of the outbox were accepted
 	lastTick time.Time
 	now      time.Duration // the running time; zero stands for "never" in all fields
 	// The server sends heartbeats until activeUntil. It needs all messages from listenSince to listenUntil.
@@ -115,6 +119,7 @@ func New(o Options) *Bus {
 	b := &Bus{o: o, server: newID(), wakeup: make(chan struct{}, 1), lastTick: time.Now(), now: time.Minute}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.firstEntries = vector{}
+	b.epoch = o.Epoch()
 	b.history.init()
 	b.outbox.restart()
 	b.tables.buffers = o.Buffers
@@ -177,7 +182,7 @@ func (b *Bus) wake() {
 	}
 }
 
-// tick advances the running time.
+// tick advances the running time, and notices a long pause or a new epoch.
 func (b *Bus) tick() {
 	now := time.Now()
 	elapsed := now.Sub(b.lastTick)
@@ -186,6 +191,12 @@ func (b *Bus) tick() {
 	b.now += min(elapsed, maxTick)
 	if max(elapsed, wallElapsed) > maxPause && b.open {
 		b.lose()
+	}
+	if b.epoch.Err() != nil {
+		b.epoch = b.o.Epoch()
+		if len(b.outbox.records) > 0 {
+			b.fail()
+		}
 	}
 }
 

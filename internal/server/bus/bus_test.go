@@ -61,6 +61,7 @@ func (c *cluster) start(i int) {
 		Router:         i >= c.nodes,
 		Buffers:        budget.New(func() int64 { return 1 << 30 }),
 		Enabled:        func() bool { return true },
+		Epoch:          context.Background,
 		Starting:       func() bool { return false },
 		AppliedIndexes: func() []uint64 { return nil },
 		Peers: func(context.Context) (ids []string, _ error) {
@@ -333,6 +334,18 @@ func TestApplied_ACommitAcrossPartitionsKeepsItsPlaceInBothLogs(t *testing.T) {
 		c.apply(1, 8, wire.Announcement{Token: 1 << 20, Parts: 1}, "before", 1)
 		c.apply(1, 9, wire.Announcement{Token: 2 << 20, Part: 1, Parts: 2}, "both", 1)
 		c.want([]string{"before", "both", "after"}, 0, 1, 2, 3)
+	})
+}
+
+func TestSplit_TheNewPartitionFollowsTheMessagesOfItsParent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.leaders[1] = 1
+		c.subscribe(0, 1, 2)
+		c.apply(0, 5, wire.Announcement{Token: 1 << 20, Parts: 1}, "parent", 1) // its leader is slow
+		c.servers[1].Split(0, 1)
+		c.apply(1, 7, wire.Announcement{Token: 2 << 20, Parts: 1}, "child", 1)
+		c.want([]string{"parent", "child"}, 0, 1, 2)
 	})
 }
 

@@ -36,6 +36,7 @@ type inbox struct {
 type applied struct {
 	partition int
 	index     uint64
+	parent    *int // is set instead of the announcement if the entry has created the partition
 	wire.Announcement
 }
 
@@ -54,6 +55,8 @@ type queue struct {
 	// dropped is the Entry.Seq of the last chunk that was dropped at the limit.
 	dropped    uint64
 	progressAt time.Duration
+	// follows is the last chunk that the parent partition had queued at the split. It may be nil.
+	follows *chunk
 }
 
 // chunk is a part of a commit's messages that fits into a record.
@@ -63,8 +66,6 @@ type chunk struct {
 	at     time.Duration
 	// fence is the number of the first fence that began after the client had sent its request.
 	fence uint64
-	// follows lists chunks of other partitions that must be sent first.
-	follows []*chunk
 	// ownMark and allMarks are set for the first chunk of a commit across partitions.
 	ownMark  uint64
 	allMarks []uint64
@@ -95,11 +96,18 @@ func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
 	}
-	b.inbox.mu.Lock()
-	b.inbox.entries = append(b.inbox.entries, a)
-	b.inbox.mu.Unlock()
+	b.inbox.add(a)
 	b.wake()
 	return nil
+}
+
+// Split makes the messages of a new partition follow those that its parent has queued so far. It does not block.
+func (b *Bus) Split(parent, child int) { b.inbox.add(applied{partition: child, parent: &parent}) }
+
+func (in *inbox) add(a applied) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.entries = append(in.entries, a)
 }
 
 // appliedEntries returns, for each partition, the lowest Record.Entry that this node has not applied.
@@ -154,12 +162,16 @@ func divide(token uint64, messages []wire.Message) (records []wire.Record) {
 
 func (b *Bus) enqueue(a *applied) {
 	qs := &b.queues
-	var follows []*chunk
 	q := qs.byPartition[a.partition]
-	if q == nil { // the partition may have been split off another one, whose queue has earlier writes to its keys
-		follows = qs.newest()
+	if q == nil {
 		q = new(queue)
 		qs.byPartition[a.partition] = q
+	}
+	if a.parent != nil {
+		if parent := qs.byPartition[*a.parent]; parent != nil && len(parent.chunks) > 0 {
+			q.follows = parent.chunks[len(parent.chunks)-1]
+		}
+		return
 	}
 	for qs.bytes > b.limit() && len(q.chunks) > 0 && q.sent == 0 {
 		if b.o.Leads(a.partition) && b.now-q.chunks[0].at < requestTimeout {
@@ -171,7 +183,7 @@ func (b *Bus) enqueue(a *applied) {
 	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
 	for i, r := range divide(a.Token, a.Messages) {
 		r.Entry = wire.Position{Stream: uint64(a.partition), Seq: a.index<<chunkBits + uint64(i)}
-		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence, follows: follows}
+		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence}
 		if i == 0 && a.Parts > 1 {
 			c.ownMark = a.Token + 1 + a.Part
 			for part := range min(a.Parts, 1<<chunkBits) {
@@ -256,7 +268,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		return false
 	}
 	patient := b.now-c.at < orderTimeout
-	if patient && !allGone(c.follows) {
+	if patient && q.follows != nil && !q.follows.gone {
 		return false
 	}
 	if c.ownMark != 0 && !b.hasMark(c.ownMark) {

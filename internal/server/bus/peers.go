@@ -300,9 +300,11 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(repl
 	request.Server = b.server
 	sentAt := b.now
 	complete := wire.Position{Stream: o.stream, Seq: o.completed()}
+	epoch := b.epoch
 	b.work.Go(func() {
-		ctx, cancel := context.WithTimeout(b.ctx, requestTimeout+transferTime(size))
+		ctx, cancel := context.WithTimeout(epoch, requestTimeout+transferTime(size))
 		defer cancel()
+		defer context.AfterFunc(b.ctx, cancel)()
 		reply := new(wire.Exchange)
 		body, err := b.o.Send(ctx, p.id, request.Append(nil))
 		if err == nil {

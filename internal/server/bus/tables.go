@@ -44,7 +44,8 @@ func (b *Bus) Unsubscribe(kind uint64, name string) {
 	b.lock()
 	defer b.unlock()
 	t := topic{kind, name}
-	if b.own.counts[t]--; b.own.counts[t] == 0 {
+	b.own.counts[t]--
+	if b.own.counts[t] == 0 {
 		delete(b.own.counts, t)
 	}
 	b.noteChange(t)

@@ -77,7 +77,7 @@ type slotState interface {
 	IsStandby() bool
 	Slots() *atomic.Pointer[ring.Table]
 	Observation() *store.Observation
-	OnAnnouncement(f nodeapi.Announce)
+	SetAnnouncer(a nodeapi.Announcer)
 }
 
 func (s state) Isolated() bool { return s.Gossip().Isolated() }

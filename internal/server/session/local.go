@@ -14,7 +14,7 @@ func (s *Shared) AttachNode() {
 	s.Slots = s.Local.State.Slots()
 	s.Local.State.Observation().Begin(s)
 	if s.HasProxy() {
-		s.Local.State.OnAnnouncement(s.announce)
+		s.Local.State.SetAnnouncer(s.Bus)
 	}
 	s.Local.Memory.ChargeTo(s.Buffers)
 }

@@ -33,6 +33,7 @@ func (s *Shared) newBus() *bus.Bus {
 		Standalone:     !s.HasProxy(),
 		Buffers:        s.Buffers,
 		Enabled:        func() bool { return !s.Starting() && s.ClusterVersion() >= clusterversion.V4 },
+		Epoch:          s.Users.Epoch,
 		Starting:       s.Starting,
 		AppliedIndexes: s.appliedIndexes,
 		Peers:          s.otherNodes,
@@ -79,13 +80,6 @@ func (s *Shared) disconnectSubscribers() {
 		if subscribers[ses.ID] {
 			s.Disconnect(ses, metrics.ClosedMissedMessages, "the subscriber may have missed a message")
 		}
-	}
-}
-
-// announce implements nodeapi.Announce.
-func (s *Shared) announce(partition int, index uint64, announcement []byte) {
-	if err := s.Bus.Applied(partition, index, announcement); err != nil {
-		s.Logger.Error("a log entry has invalid pub/sub messages", "partition", partition, "index", index, "err", err)
 	}
 }
 

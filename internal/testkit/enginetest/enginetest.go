@@ -73,6 +73,8 @@ func open(t testing.TB, peerAddr string) *dataset.Dataset {
 // host is a server without subscribers.
 type host struct{ request.Host }
 
+func (host) AwaitMessages(_ uint64, done func(error)) { done(nil) }
+
 func (host) ReportsMisses() bool { return false }
 
 func (host) TakeBuffers(account *budget.Account, n int) error {
