@@ -5,6 +5,7 @@ package embedded
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -296,4 +297,20 @@ func TestPublish_FollowsTheOrderOfWritesOnSeveralEventLoops(t *testing.T) {
 	for _, write := range writes {
 		subscriber.WantNext([]any{"message", "news", write})
 	}
+}
+
+func TestSubscribe_KeepsItsPlaceInAPipeline(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+			c := dialRESP3(t, addr)
+			c.SendAll("SUBSCRIBE a", "PUBLISH a x", "UNSUBSCRIBE a", "MULTI", "SUBSCRIBE b", "SET k v", "EXEC", "PING")
+			got := strings.Join(c.ReceiveN(9), "")
+			inOrder := regexp.MustCompile(`(?s)\nmessage.*\nunsubscribe.*\nsubscribe.*\+OK.*\+PONG`)
+			if !inOrder.MatchString(got) {
+				t.Errorf("at %s: got %q, want the message before the end of its subscription, and PONG last", addr, got)
+			}
+		}
+	})
 }

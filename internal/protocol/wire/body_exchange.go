@@ -98,11 +98,12 @@ type Record struct {
 	Mark          uint64
 	Messages      []Message
 	Server        uint64 // the owner of the subscriptions
+	Table         uint64 // numbers the records with subscriptions of that server, from 1
 	Subscriptions []Subscription
 }
 
 func (r *Record) code(c *codec) {
-	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Stream, &r.Entry.Seq, &r.Mark, &r.Server)
+	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Stream, &r.Entry.Seq, &r.Mark, &r.Server, &r.Table)
 	codeList(c, &r.After)
 	codeList(c, &r.Messages)
 	codeList(c, &r.Subscriptions)
@@ -122,6 +123,7 @@ const (
 type Exchange struct {
 	Server uint64 // identifies one run of the sender's process
 	Flags  uint64
+	Table  uint64 // in a request, the sender's last Record.Table that a majority has
 	// Have lists the last record of each stream that the sender has delivered. In a request with records,
 	// it has only the last complete record of the sender's own stream.
 	Have []Position
@@ -142,7 +144,7 @@ type Count uint64
 func (n *Count) code(c *codec) { c.numbers((*uint64)(n)) }
 
 func (e *Exchange) code(c *codec) {
-	c.numbers(&e.Server, &e.Flags)
+	c.numbers(&e.Server, &e.Flags, &e.Table)
 	codeList(c, &e.Have)
 	codeList(c, &e.Records)
 	codeList(c, &e.Through)

@@ -22,9 +22,11 @@ const (
 	activeTime = 10 * time.Second
 	// lossTimeout is how long a server keeps its subscribers without being in sync.
 	lossTimeout = 4 * time.Second
+	// doubtTimeout is the time without being in sync after which all other nodes could have restarted.
+	doubtTimeout = time.Second
 	// requestTimeout limits a request to a node, and the wait for a majority.
 	requestTimeout = 3 * time.Second
-	// maxQueueBytes limits each of the outbox, the history and the queued messages of log entries.
+	// maxQueueBytes limits both the outbox and the queued messages of log entries.
 	maxQueueBytes = 32 << 20
 )
 
@@ -97,6 +99,8 @@ type Bus struct {
 	firstEntries vector
 	// syncedAt is the latest time before which every complete record has been delivered here.
 	syncedAt time.Duration
+	// syncWantedAt is the time of the last call of CatchUp, and resumedAt the end of the last pause.
+	syncWantedAt, resumedAt time.Duration
 
 	history history
 	outbox  outbox
@@ -189,6 +193,9 @@ func (b *Bus) tick() {
 	wallElapsed := now.Round(0).Sub(b.lastTick.Round(0)) // the monotonic clock stops while the machine is suspended
 	b.lastTick = now
 	b.now += min(elapsed, maxTick)
+	if max(elapsed, wallElapsed) > doubtTimeout {
+		b.resumedAt = b.now
+	}
 	if max(elapsed, wallElapsed) > maxPause && b.open {
 		b.lose()
 	}
@@ -259,6 +266,14 @@ func (b *Bus) listen() {
 	}
 	b.listenUntil = b.now + activeTime
 	b.activate()
+}
+
+// needsAll reports whether the server has subscribers that must not miss a message.
+func (b *Bus) needsAll() bool { return b.open && len(b.own.counts) > 0 }
+
+// inDoubt reports whether a message could be past a gap that its sender cannot know of, because it has restarted.
+func (b *Bus) inDoubt() bool {
+	return b.needsAll() && (b.syncedAt < b.resumedAt || b.now-b.syncedAt > doubtTimeout)
 }
 
 // lose is called when the server may have missed a message. It starts again without subscribers.

@@ -296,9 +296,31 @@ func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 		for i := range 3 {
 			c.start(i)
 		}
-		time.Sleep(5 * time.Second)
-		if !locked(c, func() bool { return c.servers[3].disconnected }) {
-			t.Error("the router's subscriber is still connected")
+		time.Sleep(time.Second)
+		if _, err := c.publish(0, "past the gap"); err != nil {
+			t.Fatalf("Publish after the restart: %v", err)
+		}
+		time.Sleep(4 * time.Second)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if s := c.servers[3]; !s.disconnected || len(s.received) > 0 {
+			t.Errorf("the router's subscriber has %q, disconnected: %v; want only a disconnect", s.received, s.disconnected)
+		}
+	})
+}
+
+func TestBus_ANodeThatMissedASubscriptionGetsTheWholeTableAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		router := c.servers[3]
+		router.Subscribe(wire.KindChannel, "other")
+		time.Sleep(time.Second)
+		go c.isolate(3500*time.Millisecond, 2, 0, 1, 3)
+		synctest.Wait()
+		c.subscribe(3)
+		time.Sleep(time.Minute)
+		if m := message(""); c.servers[2].Receivers(&m) != 2 {
+			t.Errorf("the node counts %d subscribers, want its own and that of the router", c.servers[2].Receivers(&m))
 		}
 	})
 }

@@ -21,7 +21,9 @@ const (
 	// pullWait is how long a router's pull waits for a message.
 	pullWait = 200 * time.Millisecond
 	// pullBytes is the size after which a reply takes no further record.
-	pullBytes = 1 << 20
+	pullBytes = 8 << 20
+	// maxHistoryBytes limits the history.
+	maxHistoryBytes = 256 << 20
 	// recentMarks is the number of marks that a server remembers at least. It keeps up to twice as many.
 	recentMarks = 1 << 15
 )
@@ -181,7 +183,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 		b.tables.apply(r, b.now)
 	}
 	s := &stored{Record: *r, bytes: sizeOf(r), at: b.lastTick}
-	for limit := b.limit(); len(h.records) > 0 && h.bytes > limit; {
+	for limit := int(min(maxHistoryBytes, b.o.Buffers.Capacity()/8)); len(h.records) > 0 && h.bytes > limit; {
 		b.dropOldest()
 	}
 	h.records = append(h.records, s)
@@ -274,7 +276,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 			r.After = nil
 			b.skip(wire.Position{Stream: r.Stream, Seq: seqOf(in.Have, r.Stream)})
 		}
-		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.precedes(r) }) {
+		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.precedes(r) && !b.inDoubt() }) {
 			b.activate() // to pull the missing records
 			break
 		}
@@ -284,7 +286,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 	if in.Flags&wire.ExchangePull != 0 {
 		position = b.servePull(ctx, &in, &out)
 	}
-	if t := b.tables.heardFrom(in.Server, b.now); t != nil {
+	if t := b.tables.heardFrom(&in, b.now); t != nil {
 		out.Flags |= wire.ExchangeHasTable
 		if t.ofRouter && len(t.topics) > 0 {
 			b.followedAt = b.lastTick
@@ -336,6 +338,7 @@ func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position u
 		limit = pullWait
 	}
 	size := 0
+	maxSize := min(pullBytes, b.limit())
 	b.waitFor(ctx, limit, func() bool {
 		records, complete := b.since(have)
 		if !complete {
@@ -346,8 +349,8 @@ func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position u
 			if r.Seq <= have[r.Stream] {
 				continue
 			}
-			if in.Flags&wire.ExchangeFilter == 0 || b.tables.mayWant(in.Server, &r.Record) {
-				if size > 0 && size+r.bytes > pullBytes {
+			if in.Flags&wire.ExchangeFilter == 0 || b.tables.mayWant(in, &r.Record) {
+				if size > 0 && size+r.bytes > maxSize {
 					break
 				}
 				size += r.bytes

@@ -153,6 +153,7 @@ func (b *Bus) publish(m wire.Message, flags uint64, done Done) {
 		done(0, ErrIsolated)
 		return
 	}
+	b.sendTable() // so that the count does not include a subscription that has just ended
 	r := b.add(wire.Record{Flags: flags, Messages: []wire.Message{m}})
 	r.done = append(r.done, done)
 }
@@ -202,7 +203,7 @@ func (b *Bus) deliverOwn() {
 	}
 	for seq := max(o.self.acked, o.completed()) + 1; seq <= upTo; seq++ {
 		r := &o.records[seq-o.completed()-1].Record
-		if !b.history.precedes(r) {
+		if !b.history.precedes(r) || b.inDoubt() {
 			return
 		}
 		b.acknowledge(&o.self, seq, []wire.Count{wire.Count(b.receiversOf(r))})

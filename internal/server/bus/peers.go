@@ -163,8 +163,12 @@ func (b *Bus) contactPeers() {
 		if b.o.Router {
 			patience += pullWait
 		}
-		behind := p.status != nil && b.now-p.statusAt > patience && !p.failing
-		due := b.now-p.polledAt >= heartbeatInterval || p.polledAt < b.listenSince
+		if b.syncedAt < max(b.syncWantedAt, b.resumedAt) {
+			patience = 0
+		}
+		behind := p.status != nil && b.now-p.statusAt >= patience && !p.failing
+		urgent := p.status == nil && !p.failing && p.syncedAt < max(b.listenSince, b.syncWantedAt, b.resumedAt)
+		due := b.now-p.polledAt >= heartbeatInterval || urgent
 		switch {
 		case p.polling || !b.active():
 		case behind && b.now >= max(ps.repairAt, p.gapUntil):
@@ -266,13 +270,17 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 	if flags&wire.ExchangePull != 0 {
 		request.Have = b.have(2 * listedAge)
 	}
-	if b.o.Router && !p.lagging {
+	if b.o.Router {
 		request.Flags |= wire.ExchangeFilter
 	}
 	epoch := p.filterEpoch
 	b.request(p, &request, 0, func(reply *wire.Exchange) {
 		ended(reply != nil && len(reply.Through) > 0)
 		if reply == nil || epoch != p.filterEpoch { // the node may have filtered by outdated subscriptions
+			return
+		}
+		if b.needsAll() && p.restartedAt > b.syncedAt { // it may have lost messages that precede these
+			p.gapUntil = b.now + heartbeatInterval
 			return
 		}
 		for i := range reply.Records {
@@ -283,9 +291,8 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 			b.advance(position)
 		}
 		hasGap := reply.Flags&wire.ExchangeGap != 0
-		needsAll := b.open && len(b.own.counts) > 0
 		switch {
-		case hasGap && needsAll: // another node may still have the records
+		case hasGap && b.needsAll(): // another node may still have the records
 			p.gapUntil = b.now + 3*heartbeatInterval
 		case hasGap, flags&wire.ExchangeStatus != 0 && b.mustSkip():
 			b.skipTo(reply)
@@ -298,6 +305,7 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(reply *wire.Exchange)) {
 	o := &b.outbox
 	request.Server = b.server
+	request.Table = b.own.completed
 	sentAt := b.now
 	complete := wire.Position{Stream: o.stream, Seq: o.completed()}
 	epoch := b.epoch

@@ -27,6 +27,8 @@ type ownTable struct {
 	// of them was complete.
 	unconfirmed int
 	resentAt    time.Duration
+	// sent and completed are the Record.Table of the newest record, and of the last complete one.
+	sent, completed uint64
 }
 
 // Subscribe counts a new subscription of this server, and Unsubscribe reverses that. kind is wire.KindChannel,
@@ -71,6 +73,20 @@ func (b *Bus) Confirm(done Done) {
 	b.listen()
 }
 
+// CatchUp starts to fetch the messages that have been acknowledged so far. Its result reports whether they have
+// been delivered, or whether the subscribers have been disconnected instead.
+func (b *Bus) CatchUp() (done func() bool) {
+	b.lock()
+	defer b.unlock()
+	since := b.now
+	b.syncWantedAt = since
+	return func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return !b.open || b.syncedAt >= since
+	}
+}
+
 // noteTableMissing is called when a node did not know this server's subscriptions at the time of a request.
 func (b *Bus) noteTableMissing(sentAt time.Duration) {
 	if own := &b.own; b.listening() && own.unconfirmed == 0 && sentAt > own.resentAt {
@@ -80,6 +96,7 @@ func (b *Bus) noteTableMissing(sentAt time.Duration) {
 
 // noteTableSent is called when a record with subscriptions is complete.
 func (b *Bus) noteTableSent(r *outgoing) {
+	b.own.completed = r.Table
 	if r.Flags&wire.RecordTableEnds != 0 {
 		b.own.unconfirmed--
 		b.own.resentAt = b.now
@@ -104,9 +121,14 @@ func (b *Bus) sendTable() {
 	}
 	r := wire.Record{Server: b.server, Flags: common}
 	size := 0
+	send := func() {
+		own.sent++
+		r.Table = own.sent
+		b.add(r)
+	}
 	list := func(t topic) {
 		if size > pushBytes {
-			b.add(r)
+			send()
 			r = wire.Record{Server: b.server, Flags: common}
 			size = 0
 		}
@@ -126,7 +148,7 @@ func (b *Bus) sendTable() {
 			list(t)
 		}
 	}
-	b.add(r)
+	send()
 	own.changed = map[topic]bool{}
 	own.resend = false
 }
@@ -141,6 +163,7 @@ type tables struct {
 // table has the subscriptions of one server.
 type table struct {
 	ofRouter bool
+	version  uint64 // the Record.Table of the last change
 	// complete is false while the whole table is arriving. previous is used until then, and may be nil.
 	complete bool
 	previous *table
@@ -215,9 +238,10 @@ func (ts *tables) apply(r *wire.Record, now time.Duration) {
 		}
 		ts.byServer[r.Server] = t
 	}
-	if t == nil {
+	if t == nil || (r.Flags&wire.RecordTableBegins == 0 && r.Table != t.version+1) {
 		return
 	}
+	t.version = r.Table
 	for i := range r.Subscriptions {
 		growth := t.set(&r.Subscriptions[i])
 		t.bytes += growth
@@ -247,20 +271,21 @@ func (ts *tables) drop(which func(*table) bool) {
 	}
 }
 
-// heardFrom keeps the table of a server alive, and returns it. It returns nil if there is no complete table.
-func (ts *tables) heardFrom(server uint64, now time.Duration) *table {
-	t := ts.byServer[server]
-	if t == nil || !t.complete {
+// heardFrom keeps the table of a server alive, and returns it. It returns nil unless the table is complete and
+// has all changes that the request's sender knows to be complete.
+func (ts *tables) heardFrom(in *wire.Exchange, now time.Duration) *table {
+	t := ts.byServer[in.Server]
+	if t == nil || !t.complete || t.version < in.Table {
 		return nil
 	}
 	t.heardAt = now
 	return t
 }
 
-// mayWant reports whether a server may need a record.
-func (ts *tables) mayWant(server uint64, r *wire.Record) bool {
-	t := ts.byServer[server].usable()
-	if t == nil || r.Flags&wire.RecordAfterLoss != 0 {
+// mayWant reports whether the sender of a request may need a record.
+func (ts *tables) mayWant(in *wire.Exchange, r *wire.Record) bool {
+	t := ts.byServer[in.Server].usable()
+	if t == nil || t.version < in.Table || r.Flags&wire.RecordAfterLoss != 0 {
 		return true
 	}
 	for i := range r.Messages {

@@ -16,7 +16,9 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 	switch {
 	case s.awaitingBus > 0 && spec.Has(command.Publishes|command.Subscribes):
 		isJob := spec.Has(command.Publishes) && s.serializesMessage()
-		return !isJob && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
+		// A server changes its subscriptions immediately, so these must not overtake its messages, or the reverse.
+		sameKind := spec.Has(command.Publishes) == noteOf(s.lastOnBus).spec.Has(command.Publishes)
+		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
 		return false
 	case isImmediate(spec): // a client with a cache gets the invalidations of a flush before its next reply

@@ -108,6 +108,10 @@ func spanSlots(channels [][]byte) bool {
 func unsubscribeHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
 		client := s.pubsub()
+		if !s.hasFetchedMessages() {
+			s.retrySoon(cmd.args)
+			return
+		}
 		names := cmd.args[1:]
 		if len(names) == 0 {
 			names = client.Names(kind)
@@ -125,6 +129,22 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 			}
 		})
 	}
+}
+
+// hasFetchedMessages reports whether UNSUBSCRIBE can go ahead. A publisher does not wait for routers, so a router
+// first fetches the messages that were acknowledged before the command arrived.
+func (s *frontEnd) hasFetchedMessages() bool {
+	if s.shared.HasNode() || !s.shared.UsesBus() || !s.subscribed() || s.withinExec || s.awaitingBus > 0 {
+		return true
+	}
+	if s.caughtUp == nil {
+		s.caughtUp = s.shared.Bus.CatchUp()
+	}
+	if !s.caughtUp() {
+		return false
+	}
+	s.caughtUp = nil
+	return true
 }
 
 // resetPubSub ends the client's subscriptions and its tracking, for RESET.

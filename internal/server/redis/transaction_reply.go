@@ -70,10 +70,12 @@ func (e *execReply) await(w *session.PendingReply, start int) {
 	s.out.Truncate(start)
 	w.Charge(len(e.held))
 	s.execContinues = w
+	s.conn.Barrier = true
 	s.programs++
 	finishCommand := noteOf(w).finish
 	noteOf(w).finish = func(start int) {
 		s.execContinues = nil
+		s.conn.Barrier = false
 		s.programs--
 		if finishCommand != nil {
 			finishCommand(start)
