@@ -67,6 +67,7 @@ var operations = []operation{
 	{name: "a pipeline of 10 × (`GET`, `LPOP`)", steps: pipelineOf(10, "GET $a; LPOP $a:list")},
 	{name: "a pipeline of 10 × (`SET`, `PUBLISH`)", steps: pipelineOf(10, "SET $a 1; PUBLISH news 1")},
 	{name: "a pipeline of 10 × (`SET`, `MGET` across partitions)", steps: pipelineOf(10, "SET $b 1; MGET $a $x")},
+	{name: "a pipeline of 20 × (`GET`, `PUBLISH`)", steps: pipelineOf(20, "GET $a; PUBLISH news 1")},
 	{name: "one page of `SCAN`", steps: []string{"SCAN 0 COUNT 1"}},
 	{name: "a `SCAN` through all 12 partitions", steps: []string{"SCAN 0 COUNT 1000"}},
 	{name: "`INFO`", steps: []string{"INFO"}},

@@ -289,7 +289,7 @@ func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)
 		c.subscribe(3)
 		go c.isolate(time.Second, 3, 0, 1, 2)
-		synctest.Wait()
+		time.Sleep(2 * pullWait) // the router's last pull has ended
 		if n, err := c.publish(0, "lost"); err != nil || n != 2 {
 			t.Fatalf("Publish = %d, %v; want the subscribers of the node and the router", n, err)
 		}

@@ -193,6 +193,7 @@ func (c *ConnBackend) jobsTakeAnything() bool {
 // must wait for the pending requests, and send the message itself.
 func (c *ConnBackend) SerializesMessage() bool {
 	c.forgetOldPipeline()
+	c.reads.interrupt() // otherwise each read between two messages would wait for its own barrier
 	s := &c.order.serial
 	if c.pending > 0 && s.shape != message {
 		s.begin(1) // so that the result is the same if the caller has to wait

@@ -42,6 +42,8 @@ func handleReset(s *frontEnd, _ call) {
 	s.reads = readLevel{}
 	s.fromReplicas = false
 	s.noTouch = false
+	s.replyMode = replyOn
+	s.conn.Muted = false
 	s.transaction.reset()
 	stopMonitor(s)
 	s.conn.Login.Reset()
