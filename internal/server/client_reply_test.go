@@ -15,6 +15,7 @@ func TestClientReply_TurnsRepliesOffAndOn(t *testing.T) {
 	resptest.Check(t, replies("CLIENT REPLY OFF", "SET k v", "GET k", "NOSUCH", "MSET a 1 b 2", "CLIENT REPLY ON",
 		"GET k"), "+OK", "v")
 	resptest.Check(t, replies("CLIENT REPLY SKIP", "SET k w", "GET k"), "w")
+	resptest.Check(t, replies("CLIENT REPLY OFF", "RESET", "PING"), "+RESET", "+PONG")
 	resptest.Check(t, replies("CLIENT REPLY SKIP", "CLIENT REPLY ON", "PING"), "+OK", "+PONG")
 	resptest.Check(t, replies("CLIENT REPLY SKIP", `EVAL "return 1" 0`, `EVAL "return 2" 0`), 2)
 	resptest.Check(t, replies(`EVAL "return 1" 0`, "CLIENT REPLY SKIP", "GET k", "PING"), 1, "+PONG")
