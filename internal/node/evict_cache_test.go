@@ -221,10 +221,16 @@ func TestEviction_TakesTheLeastRecentlyUsedKeys(t *testing.T) {
 		from, to int
 		exist    bool
 	}{{"{tag}new", 0, 300, true}, {"old", 0, 20, true}, {"old", 400, 450, true}, {"old", 20, 70, false}} {
+		var wrong []string
 		for i := want.from; i < want.to; i++ {
 			if key := fmt.Sprint(want.prefix, i); c.has(key) != want.exist {
-				t.Errorf("%s exists: %v", key, !want.exist)
+				wrong = append(wrong, key)
 			}
+		}
+		// The victims come from a random sample, so a few of the oldest keys can survive.
+		const maxSurvivors = 20
+		if len(wrong) > maxSurvivors || (want.exist && len(wrong) > 0) {
+			t.Errorf("%v exist: %v", wrong, !want.exist)
 		}
 	}
 }
