@@ -371,6 +371,22 @@ func TestSplit_TheNewPartitionFollowsTheMessagesOfItsParent(t *testing.T) {
 	})
 }
 
+func TestAnnounce_FollowsAMessageThatItsNodeHasMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.subscribe(0, 1, 2)
+		go c.isolate(2*time.Second, 2, 0)
+		time.Sleep(lagTimeout / 2)
+		for _, payload := range []string{"gives up on the node", "missed"} {
+			if _, err := c.publish(0, payload); err != nil {
+				t.Fatalf("Publish: %v", err)
+			}
+		}
+		c.servers[2].Announce(1<<20, []wire.Message{message("next")})
+		c.want([]string{"gives up on the node", "missed", "next"}, 0, 1, 2)
+	})
+}
+
 func FuzzServe(f *testing.F) {
 	r := wire.Record{Position: wire.Position{Stream: 1, Seq: 1}, Server: 3, Flags: wire.RecordTableBegins | wire.RecordTableEnds}
 	r.Messages = []wire.Message{message("m")}

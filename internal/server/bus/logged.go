@@ -295,9 +295,15 @@ func (b *Bus) Announce(token uint64, messages []wire.Message) {
 	if b.outbox.isolated {
 		return
 	}
-	for _, r := range divide(token, messages) { // the clients that wait for them limit their size
-		b.add(r)
+	send := func(_ int64, err error) {
+		if err != nil {
+			return
+		}
+		for _, r := range divide(token, messages) { // the clients that wait for them limit their size
+			b.add(r)
+		}
 	}
+	b.fence().done = []Done{send} // the client's previous message may not have arrived here yet
 }
 
 // Await calls done when the messages of the commit with this token have been delivered. With the token 0, it waits
