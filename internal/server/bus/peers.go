@@ -36,9 +36,11 @@ type peer struct {
 	server uint64
 	// restartedAt is when this server noticed that the node had restarted, and so had lost its history.
 	restartedAt time.Duration
-	failing     bool // the last request has failed
-	heardAt     time.Duration
-	queued      []wire.Position // wire.Exchange.Queued of the last reply
+	// joinedAt is when it noticed a new node, which has no history either. That also sets restartedAt.
+	joinedAt time.Duration
+	failing  bool // the last request has failed
+	heardAt  time.Duration
+	queued   []wire.Position // wire.Exchange.Queued of the last reply
 
 	progress
 	sent   uint64
@@ -100,6 +102,10 @@ func (b *Bus) refreshPeers() {
 		defer b.unlock()
 		ps.refreshing = false
 		ps.refreshedAt = b.now
+		var joinedAt time.Duration
+		if ps.known && b.open {
+			joinedAt = b.now
+		}
 		ps.known = ps.known || err == nil || len(ps.all) > 0 || b.o.Router
 		if err != nil {
 			return
@@ -107,7 +113,7 @@ func (b *Bus) refreshPeers() {
 		ps.all = slices.DeleteFunc(ps.all, func(p *peer) bool { return !slices.Contains(ids, p.id) })
 		for _, id := range ids {
 			if !slices.ContainsFunc(ps.all, func(p *peer) bool { return p.id == id }) {
-				ps.all = append(ps.all, &peer{id: id})
+				ps.all = append(ps.all, &peer{id: id, joinedAt: joinedAt, restartedAt: joinedAt})
 			}
 		}
 	})
@@ -122,14 +128,16 @@ func (b *Bus) checkSync() {
 			p.status = nil
 		}
 	}
-	// Any set of this size has a node in common with every majority.
-	quorum := b.nodes() - b.majority() + 1
+	// Any set of this size has a node in common with every majority. A new node counts only after the old ones
+	// have confirmed that nothing from before its arrival is missing.
+	established := b.countNodes(func(p *peer) bool { return !b.open || p.joinedAt <= b.syncedAt })
+	quorum := (established + 1) / 2
 	syncedAt := b.syncedAt
 	inSyncAt := func(at time.Duration) {
 		// A node that has restarted may have acknowledged records that it no longer has. So it counts
 		// only after the other nodes have confirmed that nothing from before its restart is missing.
 		reports := func(p *peer) bool { return p.syncedAt >= at && (!b.open || p.restartedAt <= b.syncedAt) }
-		if b.peers.known && b.nodes() > 0 && b.countNodes(reports) >= quorum {
+		if b.peers.known && quorum > 0 && b.countNodes(reports) >= quorum {
 			syncedAt = max(syncedAt, at)
 		}
 	}
