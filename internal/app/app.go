@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
@@ -235,6 +236,9 @@ func (n *Node) nodeOptions() (node.Options, error) {
 	}
 	if !c.InMemory {
 		o.Dir = c.DataDir
+	}
+	if c.Compression {
+		o.Compression = compression.New()
 	}
 	var err error
 	o.Cluster, err = n.clusterOptions()

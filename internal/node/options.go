@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -67,6 +68,8 @@ type Options struct {
 	Durability wal.SyncPolicy
 
 	Budget *footprint.Budget // the memory of the process; nil: no limit
+
+	Compression *compression.Codec // compresses values in memory; nil turns compression off
 
 	MemoryLimit      int64 // bytes of data; 0: no limit
 	MaxValueBytes    int64 // of a string or element in the file of Import; 0: command.MaxValueBytes

@@ -30,6 +30,8 @@ type Server struct {
 	Partitions     int    // 0: as in the data directory; a new one splits by itself
 	MemoryLimit    int64  // 0: none
 	Eviction       string // see EvictionPolicies
+	Compression    bool   // compress values in memory
+	Dictionary     string // file for Compression, which it turns on; "": none
 	KeyspaceEvents string // as notify-keyspace-events in Redis
 	MaxValueBytes  int64
 	SweepBudget    time.Duration // time per sweep; there is one every 100 ms

@@ -182,6 +182,11 @@ func dataSettings(c *Server) []*Setting {
 			value: enumValue{&c.Eviction, EvictionPolicies(), nil},
 		},
 		{
+			Name:  "compression",
+			Help:  "compress values in memory, which saves memory and costs CPU time",
+			value: boolValue{&c.Compression},
+		},
+		{
 			Name: "keyspace-events", Redis: "notify-keyspace-events", Example: "KEA", Runtime: true,
 			Help: "changes of keys that are published to subscribers, with Redis's letters",
 			Detail: "`K`: in channels `__keyspace@0__:KEY`, `E`: in channels `__keyevent@0__:EVENT`, " +
