@@ -7,11 +7,41 @@ import (
 
 func TestReach_JoinsTheSpansOfNodesButNoGap(t *testing.T) {
 	since, lacking := Reach(4, []Span{
-		{0, 0, 50, 0}, {0, 60, 80, 700}, {0, 75, 99, 900}, // a gap from 50 to 60
-		{1, 5, 20, 300}, {1, 20, 30, NoBaseSnapshot},
-		{2, 0, 10, 0}, {2, 12, 12, NoBaseSnapshot},
-	})
+		{0, 0, 50, 0, 0}, {0, 60, 80, 700, 0}, {0, 75, 99, 900, 0}, // a gap from 50 to 60
+		{1, 5, 20, 300, 0}, {1, 20, 30, NoBaseSnapshot, 0},
+		{2, 0, 10, 0, 0}, {2, 12, 12, NoBaseSnapshot, 0},
+	}, nil)
 	if since != 700 || !slices.Equal(lacking, []int{2, 3}) {
 		t.Errorf("since %d, lacking %v", since, lacking)
+	}
+}
+
+func TestReach_WaitsForTheOtherPartsOfATransactionInABaseSnapshot(t *testing.T) {
+	shared := Span{Last: 9, Since: 10_000, SharedAt: 10_000}
+	for _, c := range []struct {
+		name   string
+		span   Span
+		stalls []Stall
+		want   int64
+	}{
+		{"no transactions", Span{Last: 9, Since: 10_000}, []Stall{{9_000, 20_000}}, 10_000},
+		{"no stall", shared, nil, 10_000 + UsualCommitMs},
+		{"a stall around the snapshot", shared, []Stall{{9_000, 20_000}}, 20_000},
+		{"stalls before and after it", shared, []Stall{{1_000, 9_000}, {10_001, 20_000}}, 10_000 + UsualCommitMs},
+		{"an expired snapshot", Span{Last: 9, Since: 30_000, SharedAt: 10_000}, []Stall{{25_000, 40_000}}, 30_000},
+	} {
+		if since, _ := Reach(1, []Span{c.span}, c.stalls); since != c.want {
+			t.Errorf("%s: Reach = %d, want %d", c.name, since, c.want)
+		}
+	}
+}
+
+func TestAddStall_MergesOverlapsAndKeepsTheLongest(t *testing.T) {
+	var all []Stall
+	for _, s := range []Stall{{0, 10}, {20, 25}, {5, 12}, {30, 37}} {
+		all = AddStall(all, s, 2)
+	}
+	if want := []Stall{{0, 12}, {30, 37}}; !slices.Equal(all, want) {
+		t.Errorf("the stalls are %v, want %v", all, want)
 	}
 }

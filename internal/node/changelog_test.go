@@ -30,7 +30,7 @@ func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
 		r.FreeSpace(1 << 30)
 		r.Inventory()
 		st := n.status.Stats()
-		_, lacking := changelog.Reach(1, r.Spans())
+		_, lacking := changelog.Reach(1, r.Spans(), nil)
 		if st.Node.Unusable["undo"] != 1 || len(lacking) != 1 || changelog.NewestSpans(r.Spans())[0].Last == 0 {
 			t.Errorf("the gap is not reported: %v, %v", st.Node.Unusable, r.Spans())
 		}

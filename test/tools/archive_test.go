@@ -150,7 +150,7 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 
 		// On a busy machine, a replica may have skipped the split by a snapshot. That leaves a gap, which is reported.
 		r := w.open()
-		since, _ := changelog.Reach(len(r.Ends), r.Spans)
+		since, _ := changelog.Reach(len(r.Ends), r.Spans, nil)
 		if gaps := r.Gaps(); len(gaps) > 0 || since > work.Began.UnixMilli() {
 			t.Log("gaps:", gaps, "since:", since)
 			if strings.Contains(fmt.Sprint(gaps), "partition 0") {

@@ -81,7 +81,7 @@ func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 	for _, span := range past.Spans {
 		partitions = max(partitions, span.Partition+1)
 	}
-	since, lacking := changelog.Reach(partitions, past.Spans)
+	since, lacking := changelog.Reach(partitions, past.Spans, past.Stalls)
 	return &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
 }
 

@@ -146,7 +146,7 @@ func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offse
 
 // Inventory returns the base snapshots, spans and requests.
 func (r *Recorder) Inventory() changelog.Inventory {
-	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.Requests()}
+	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.Requests(), Stalls: r.Stalls()}
 	all.Oldest = r.oldestTarget()
 	all.Holds = r.Holds()
 	for _, b := range r.baseSnapshots() {
@@ -188,9 +188,14 @@ func (r *Recorder) findSpans() (all []changelog.Span) {
 			return s.Partition == b.Partition && s.After <= b.Index && b.Index <= s.Last
 		})
 		if at < 0 {
-			all = append(all, changelog.Span{Partition: b.Partition, After: b.Index, Last: b.Index, Since: b.Time})
-		} else if all[at].Since == changelog.NoBaseSnapshot {
-			all[at].Since = b.Time
+			at = len(all)
+			all = append(all, changelog.Span{Partition: b.Partition, After: b.Index, Last: b.Index})
+		} else if all[at].Since != changelog.NoBaseSnapshot {
+			continue
+		}
+		all[at].Since = b.Time
+		if b.Passed != (changelog.BatchID{}) {
+			all[at].SharedAt = b.Time
 		}
 	}
 	oldest := r.oldestTarget()

@@ -61,7 +61,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.trim()
 	g.expectBases(30, 40, 50) // 75, 50 and 25 minutes old
 	g.expect(Range{30, 50})
-	if since, _ := changelog.Reach(1, g.Inventory().Spans); since != begun+5*step-time.Hour.Milliseconds() {
+	if since, _ := changelog.Reach(1, g.Inventory().Spans, nil); since != begun+5*step-time.Hour.Milliseconds() {
 		t.Errorf("the change log reaches back to minute %d, want one hour before the last step", (since-begun)/60_000)
 	}
 
@@ -106,7 +106,7 @@ func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
 	g.expect(Range{7, 10}) // base 7 is 80 s old
 
 	g.steps(30, time.Second)
-	since, lacking := changelog.Reach(1, g.Inventory().Spans)
+	since, lacking := changelog.Reach(1, g.Inventory().Spans, nil)
 	if reach := g.now - since; lacking != nil || reach < 5000 || g.fs.Used() > 900<<10 {
 		t.Errorf("undo reaches %d ms back and lacks %v, with %d bytes", reach, lacking, g.fs.Used())
 	}

@@ -65,7 +65,8 @@ type Recorder struct {
 
 	holds []changelog.RetentionHold // guarded by mu; likewise. Changes also need trimming
 
-	requests requests
+	requests notes[changelog.Request]
+	stalls   notes[changelog.Stall]
 	burst    burst
 
 	running   atomic.Bool  // recovery is over
@@ -108,6 +109,7 @@ func Open(o Options) (*Recorder, error) {
 		return nil, fmt.Errorf("open the change log: %w", err)
 	}
 	r.load(requestsFile, &r.requests.all)
+	r.load(stallsFile, &r.stalls.all)
 	r.load(holdsFile, &r.holds)
 	r.ScanSnapshots()
 	r.trim()
@@ -157,7 +159,7 @@ func (r *Recorder) Run(ctx context.Context) {
 		for _, t := range r.all() {
 			t.Flush()
 		}
-		r.saveRequests()
+		r.saveNotes()
 		if r.grown.Swap(false) {
 			r.trimFor(0)
 		}
@@ -189,7 +191,7 @@ func (r *Recorder) sealRegularly(ctx context.Context) {
 
 // Close writes the buffers, for programs that read the files. Call it after the last Apply.
 func (r *Recorder) Close() {
-	r.saveRequests()
+	r.saveNotes()
 	for _, t := range r.all() {
 		t.Flush()
 	}

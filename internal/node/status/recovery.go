@@ -18,14 +18,16 @@ import (
 func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	var spans []changelog.Span
 	var holds []changelog.RetentionHold
+	var stalls []changelog.Stall
 	for _, r := range all {
+		stalls = append(stalls, r.Stalls...)
 		spans = append(spans, r.ChangeLog...)
 		holds = append(holds, r.Holds...)
 	}
 	if len(spans) == 0 {
 		return nil
 	}
-	since, lacking := changelog.Reach(partitions, spans)
+	since, lacking := changelog.Reach(partitions, spans, stalls)
 	s := &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
 	for _, h := range holds {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)

@@ -24,6 +24,7 @@ type Report struct {
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
 	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
 	ChangeLog    []changelog.Span          `json:"history,omitempty"`
+	Stalls       []changelog.Stall         `json:"stalls,omitempty"`
 	Holds        []changelog.RetentionHold `json:"holds,omitempty"`
 	Archive      *wire.ArchiveStatus       `json:"archive,omitempty"`
 }
@@ -46,7 +47,7 @@ func (c *Collector) Report() Report {
 	r := Report{
 		Node:  wire.NodeStatus{Admission: k.Network.Admission, ClockJumps: c.Sweeper.ClockJumps.Load()},
 		Sends: k.Sender.Reports(), Transactions: k.Transactions.Report(),
-		ChangeLog: recorder.Spans(), Holds: recorder.Holds(), Archive: c.archive(),
+		ChangeLog: recorder.Spans(), Stalls: recorder.Stalls(), Holds: recorder.Holds(), Archive: c.archive(),
 	}
 	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
 		r.Usage = k.Splits.Report()

@@ -92,6 +92,7 @@ func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err e
 			all.Roots = min(one.Roots, changelog.MaxPartitions)
 			all.Oldest = min(all.Oldest, one.Oldest)
 			all.VersionOffset = max(all.VersionOffset, one.VersionOffset)
+			all.Stalls = append(all.Stalls, one.Stalls...)
 			all.Holds = append(all.Holds, one.Holds...)
 			all.Bases = append(all.Bases, one.Bases...)
 			all.Spans = append(all.Spans, one.Spans...)
