@@ -8,6 +8,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -162,4 +164,28 @@ func TestErase_LeavesWhatUndoNeedsAfterThatTime(t *testing.T) {
 	}
 	g.expectBases(2, 3, 4) // nothing has changed from base 2 until then
 	g.expect(Range{2, 4})
+}
+
+func TestStalls_AreTheLateCommitsAndSurviveARestart(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	apply := func(message []byte) {
+		entry := command.AppendTransaction(command.Begin(nil), message)
+		command.SetTimestamp(entry, g.now)
+		e := &Entry{Index: g.group.Last() + 1, Term: 1, Payload: entry}
+		if err := g.track.Apply(g.group, g.table, e, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, delay := range []int64{10, 3000} {
+		id := txn.ID{Epoch: 1, Counter: uint64(i + 1)}
+		apply((&txn.Prepare{ID: id, Participants: []int{0, 1}}).Append(nil))
+		g.now += delay
+		g.put(1, []byte("another key moves the log time on"))
+		apply((&txn.Finish{Epoch: 1, ID: id, Commit: true}).Append(nil))
+	}
+	g.Close()
+	want := []changelog.Stall{{From: g.now - 3000, To: g.now}}
+	if got := newRig(t, g.fs, nil).Inventory().Stalls; !slices.Equal(got, want) {
+		t.Errorf("after a restart, the stalls are %v, want %v", got, want)
+	}
 }
