@@ -1,8 +1,10 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"testing"
+	"time"
 )
 
 // benchCollection is a collection of a million elements whose operations are measured with Open and Close, as a command does
@@ -105,6 +107,72 @@ func BenchmarkCollection(b *testing.B) {
 					c.At(i % benchElements)
 				}
 			})
+		})
+		x.table.Close()
+	}
+}
+
+// BenchmarkSorted measures sorted sets whose members are laid out in different ways.
+func BenchmarkSorted(b *testing.B) {
+	for _, shape := range []struct {
+		name                          string
+		members, prefix, bytes, score int // score is the number of different scores
+	}{
+		{"packed", 100, 0, 10, 1 << 30},
+		{"short", 100_000, 0, 20, 1 << 30},
+		{"long", 100_000, 0, 400, 1 << 30},
+		{"tied", 100_000, 380, 400, 1},
+	} {
+		text := make([]byte, shape.bytes)
+		element := func(i int) Element {
+			mixed := uint64(i) * 0x9e3779b97f4a7c15
+			binary.BigEndian.PutUint64(text[shape.prefix:], mixed)
+			return Element{Key: text, Score: float64(mixed >> 32 % uint64(shape.score))}
+		}
+		elements := make([]Element, shape.members)
+		for i := range elements {
+			elements[i] = element(i)
+			elements[i].Key = bytes.Clone(text)
+		}
+		x := newBenchCollection(KindSorted)
+		x.c.PackLargerSortedSets = true
+		fill := func(c *Collection) { c.Fill(len(elements), func(i int) Element { return elements[i] }) }
+		each := func(fn func(c *Collection, e Element)) func() {
+			return func() {
+				for i := range shape.members {
+					x.do(func(c *Collection) { fn(c, element(i)) })
+				}
+			}
+		}
+		steps := []struct {
+			name string
+			run  func()
+		}{
+			{"add", each(func(c *Collection, e Element) { c.SetScore(e.Key, e.Score) })},
+			{"get", each(func(c *Collection, e Element) { c.Get(e.Key) })},
+			{"scan", func() {
+				x.do(func(c *Collection) {
+					for range c.ByHash(0) {
+					}
+				})
+			}},
+			{"delete", each(func(c *Collection, e Element) { c.Delete(e.Key) })},
+			{"fill", func() { x.do(fill) }},
+			{"pop", each(func(c *Collection, _ Element) { c.Cut(0, 1) })},
+		}
+		b.Run(shape.name, func(b *testing.B) {
+			b.ReportAllocs()
+			spent := make([]time.Duration, len(steps))
+			for b.Loop() {
+				for i, step := range steps {
+					start := time.Now()
+					step.run()
+					spent[i] += time.Since(start)
+				}
+			}
+			for i, step := range steps {
+				b.ReportMetric(float64(spent[i])/float64(b.N*shape.members), "ns/"+step.name)
+			}
 		})
 		x.table.Close()
 	}

@@ -102,7 +102,7 @@ func read(kind uint8, e []byte) (r Element) {
 	return r
 }
 
-// Get finds an element by its key. It is not for lists.
+// Get finds an element by its key. The Key of the result may be the argument itself. It is not for lists.
 func (c *Collection) Get(key []byte) (e Element, ok bool) {
 	o, key := c.resolve(key)
 	switch {
@@ -117,8 +117,7 @@ func (c *Collection) Get(key []byte) (e Element, ok bool) {
 		if !ok {
 			return Element{}, false
 		}
-		member, _ := cutKey(o.members.elem(&o.q))
-		return Element{Key: member, Score: scoreOf(score)}, true
+		return Element{Key: key, Score: scoreOf(score)}, true
 	}
 	x := o.main.order.targetOf(key, 0)
 	if !o.main.find(&x, &o.p, false) {
@@ -176,7 +175,7 @@ func (c *Collection) add(key, e []byte) (created bool) {
 		if ok && c.overwritePacked(i, e) {
 			return false
 		}
-		if c.packed.fits(i, to, e) {
+		if c.fitsPacked(i, to, e) {
 			c.splice(i, to, e)
 			return !ok
 		}
@@ -229,7 +228,7 @@ func (c *Collection) Delete(key []byte) bool {
 func (c *Collection) Insert(i int, value []byte) {
 	e := c.write(nil, value, 0)
 	if !c.large {
-		if c.packed.fits(i, i, e) {
+		if c.fitsPacked(i, i, e) {
 			c.splice(i, i, e)
 			return
 		}
@@ -247,7 +246,7 @@ func (c *Collection) Replace(i int, value []byte) {
 		if c.overwritePacked(i, e) {
 			return
 		}
-		if c.packed.fits(i, i+1, e) {
+		if c.fitsPacked(i, i+1, e) {
 			c.splice(i, i+1, e)
 			return
 		}

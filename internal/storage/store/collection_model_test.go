@@ -72,6 +72,9 @@ func (m *collectionModel) step() {
 	if m.rng.IntN(500) == 0 {
 		m.deleting = !m.deleting
 	}
+	if m.rng.IntN(1000) == 0 { // sorted sets then meet a limit with which they were not written
+		m.c.PackLargerSortedSets = !m.c.PackLargerSortedSets
+	}
 	m.change(modelNames[m.rng.IntN(len(modelNames))])
 	switch n := m.rng.IntN(4000); {
 	case n < 12:
@@ -221,13 +224,16 @@ func (m *collectionModel) changeOnce(c *Collection, p *plain) {
 
 func (m *collectionModel) changeKeyed(c *Collection, p *plain, del bool) {
 	key := m.key()
+	if p.kind == KindSorted {
+		key = testMember(m.rng.IntN(m.span))
+	}
 	switch {
 	case del:
 		if got, want := c.Delete(key), p.delete(key); got != want {
 			m.Fatalf("Delete %q: %v", key, got)
 		}
 	case p.kind == KindSorted:
-		score := float64(m.rng.IntN(100) - 50)
+		score := float64((m.rng.IntN(100) - 50) * m.rng.IntN(2)) // half of the members share the score 0
 		if got, want := c.SetScore(key, score), p.setScore(key, score); got != want {
 			m.Fatalf("SetScore %q: %v", key, got)
 		}
@@ -343,8 +349,11 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 	got := all(c)
 	if c.large {
 		checkTree(m, &c.main)
-		if c.kind == KindSorted || c.kind == KindHash {
+		if c.kind == KindHash {
 			checkTree(m, &c.members)
+		}
+		if c.kind == KindSorted {
+			checkMembers(m, c)
 		}
 		if n := p.below(func(e Element) bool { return e.ExpireAt != 0 }); c.kind == KindHash && int(c.members.count) != n {
 			m.Fatalf("%s has %d times, want %d", name, c.members.count, n)

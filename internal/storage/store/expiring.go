@@ -106,12 +106,9 @@ func (c *Collection) removeTime(field []byte, at int64) {
 	}
 }
 
-// addToIndex adds an element, which is new in main, to the second tree if it belongs there.
+// addToIndex adds an element, which is new in main, to the second tree if it is a field that expires.
 func (c *Collection) addToIndex(e []byte) {
-	switch {
-	case c.kind == KindSorted:
-		c.addMember(e)
-	case c.kind == KindHash && e[0] == expiring:
+	if c.kind == KindHash && e[0] == expiring {
 		c.addTime(e)
 	}
 }

@@ -66,7 +66,7 @@ func (c *Collection) fillPacked(n int, at func(i int) Element) (fits, filled boo
 	data := (*spare)[:0]
 	for i := range n {
 		data = append(data, c.encode(at(i))...)
-		if packedSize(i+1, len(data)) > packedMost {
+		if packedSize(i+1, len(data)) > c.packedLimit() {
 			return false, false
 		}
 		starts[i+1] = len(data)
@@ -138,7 +138,7 @@ func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 	mainOrder, distinct := sortElements(c.main.order, n, at)
 	var memberOrder []placed // only a sorted set has its members in a second tree
 	if c.kind == KindSorted && distinct {
-		memberOrder, distinct = sortElements(byField, n, at)
+		memberOrder, distinct = sortElements(byName, n, at)
 	}
 	if !distinct {
 		return false
@@ -153,10 +153,18 @@ func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 	main.end()
 
 	members := filler{tree: &c.members}
+	hasLong := false
 	for _, p := range memberOrder {
-		members.add(c.memberOf(c.encode(at(p.i))), p.key)
+		if e := at(p.i); isLong(e.Key) {
+			hasLong = true
+		} else {
+			members.add(c.memberOf(c.encode(e)), p.key)
+		}
 	}
 	members.end()
+	if hasLong {
+		c.addLongMembers()
+	}
 
 	if c.kind == KindHash { // its second tree has the fields that expire
 		for i := range n {

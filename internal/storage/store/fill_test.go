@@ -35,6 +35,10 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 			case KindSorted:
 				e.Key = key
 				e.Score = float64(i - rng.IntN(2)*rng.IntN(3))
+				if seed%8 == 2 {
+					e.Key = testMember(i + rng.IntN(2)*rng.IntN(keys))
+					e.Score = float64(i / 50)
+				}
 			}
 		}
 		table := New(Options{Stripes: 1})
@@ -43,7 +47,7 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 		var values [2][]byte
 		var packed [2]bool
 		for i, key := range []string{"filled", "single"} {
-			var c Collection
+			c := Collection{PackLargerSortedSets: seed%3 == 0}
 			h := table.Hash([]byte(key))
 			c.Open(s, h, []byte(key), kind, false)
 			if i == 0 {
@@ -54,6 +58,9 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 				}
 			}
 			packed[i] = !c.large
+			if c.large && kind == KindSorted {
+				checkMembers(t, &c)
+			}
 			c.Close(Meta{Version: 1})
 			var e Entry
 			if s.Find(h, []byte(key), &e) {

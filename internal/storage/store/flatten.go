@@ -64,6 +64,7 @@ func (c *Collection) appendPart(b []byte) error {
 	defer c.main.trimLastLeaf(&c.p)
 	d := varint.Reader{Unread: b}
 	o := c.main.order
+	var end path
 	for len(d.Unread) > 0 {
 		e := d.Bytes()
 		if d.Failed || !validElement(c.kind, e) {
@@ -73,12 +74,18 @@ func (c *Collection) appendPart(b []byte) error {
 		if o != byPlace {
 			x.rest = o.keyOf(e)
 		}
-		c.main.seek(int(c.main.count), &c.p)
-		hasPredecessor := c.p.pos > 0 && o != byPlace
-		if hasPredecessor && o.compare(c.main.nodes.node(c.p.leaf).elem(o, c.p.pos-1), &x) >= 0 {
+		c.main.seek(int(c.main.count), &end)
+		var previous []byte
+		if end.pos > 0 && o != byPlace {
+			previous = c.main.beside(&end, -1)
+			if o.compare(previous, &x) >= 0 {
+				return errPart
+			}
+		}
+		if c.kind == KindSorted && !c.loadMember(previous, e) {
 			return errPart
 		}
-		c.main.insert(&c.p, e, uint8(x.key))
+		c.main.insert(&end, e, uint8(x.key))
 		c.addToIndex(e)
 	}
 	return nil

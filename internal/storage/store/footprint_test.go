@@ -19,6 +19,7 @@ type dataset struct {
 	varied         bool // sizes range from 1/2 to 3/2 of bytes
 	bulk           bool // collections are created by Fill, which leaves no free space in their nodes
 	expiring       bool // the fields of hashes expire
+	tied           bool // the members of sorted sets have the same score, and differ only at their end
 }
 
 // randomDataset returns a dataset of about totalBytes. All sizes have a log-uniform distribution.
@@ -28,7 +29,7 @@ func randomDataset(rng *rand.Rand, kind uint8, totalBytes int) dataset {
 	}
 	d := dataset{
 		kind: kind, elements: 1, bytes: between(8, 5000),
-		varied: rng.IntN(2) == 0, bulk: rng.IntN(2) == 0, expiring: rng.IntN(2) == 0,
+		varied: rng.IntN(2) == 0, bulk: rng.IntN(2) == 0, expiring: rng.IntN(2) == 0, tied: rng.IntN(2) == 0,
 	}
 	count := totalBytes / (d.bytes + 16)
 	if !IsBlob(kind) {
@@ -49,6 +50,9 @@ func (d dataset) element(i int) Element {
 	binary.BigEndian.PutUint32(text, uint32(i))
 	e := Element{Key: text[:4], Value: text, Score: float64(i)}
 	switch {
+	case d.kind == KindSorted && d.tied:
+		slices.Reverse(text)
+		return Element{Key: text}
 	case d.kind == KindSet, d.kind == KindSorted:
 		return Element{Key: text, Score: e.Score}
 	case d.kind == KindList:
@@ -61,7 +65,7 @@ func (d dataset) element(i int) Element {
 
 // each opens every collection of the dataset.
 func (d dataset) each(table *Table, fn func(c *Collection)) {
-	var c Collection
+	c := Collection{PackLargerSortedSets: true}
 	for i := range d.keys {
 		withKey(table, fmt.Sprint(i), func(s *Stripe, h uint64, key []byte) {
 			c.Open(s, h, key, d.kind, true)

@@ -59,11 +59,11 @@ func (r *roots) each(fn func(ref uint32)) {
 	}
 }
 
-// A collection changes its form only by the number and size of its elements, because the order of
-// hashes and sets depends on the form, and must be the same on all replicas. It becomes a tree when
-// it has no room in a packed value, and a packed value in Close when it has become small enough.
+// A collection changes its form only by the number and size of its elements and by packedLimit, because
+// the order of hashes, sets and scans depends on the form, and must be the same on all replicas. It becomes a
+// tree when it has no room in a packed value, and a packed value in Close when it has become small enough.
 
-const packCount = 32 // most elements of trees that become a packed value; it may then be packedMost/2 long
+const packCount = 32 // most elements of trees that become a packed value; it may then be half of packedLimit long
 
 // grow makes trees of a packed value.
 func (c *Collection) grow() {
@@ -77,16 +77,18 @@ func (c *Collection) grow() {
 
 // insertNew inserts an element, which is new, into the trees.
 func (c *Collection) insertNew(e []byte) {
-	o := c.main.order
-	if o == byPlace {
+	switch o := c.main.order; o {
+	case byPlace:
 		c.main.seek(int(c.main.count), &c.p)
 		c.main.insert(&c.p, e, 0)
-		return
+	case byScore:
+		c.moveMember(e)
+	default:
+		x := target{o.numberOf(e), o.keyOf(e)}
+		c.main.find(&x, &c.p, true)
+		c.main.insert(&c.p, e, uint8(x.key))
+		c.addToIndex(e)
 	}
-	x := target{o.numberOf(e), o.keyOf(e)}
-	c.main.find(&x, &c.p, true)
-	c.main.insert(&c.p, e, uint8(x.key))
-	c.addToIndex(e)
 }
 
 // pack makes a packed value of trees if they are small enough.
@@ -100,7 +102,7 @@ func (c *Collection) pack() {
 	for i := range n {
 		size += len(c.raw(i, &w))
 	}
-	if packedSize(n, size) > packedMost/2 {
+	if packedSize(n, size) > c.packedLimit()/2 {
 		return
 	}
 	if n == 0 {

@@ -71,13 +71,16 @@ func changeSome(t *Table, name string, seed uint64, n, deletes int) {
 	openLocked(t, name, func(c *Collection) {
 		for range n {
 			key := fmt.Appendf(nil, "%d", rng.IntN(60))
+			if c.kind == KindSorted {
+				key = testMember(rng.IntN(60))
+			}
 			switch {
 			case c.kind == KindList:
 				c.Insert(0, key)
 			case rng.IntN(10) < deletes:
 				c.Delete(key)
 			case c.kind == KindSorted:
-				c.SetScore(key, float64(rng.IntN(10)))
+				c.SetScore(key, float64(rng.IntN(3)))
 			default:
 				c.Set(key, nil)
 			}

@@ -1,6 +1,9 @@
 package store
 
-import "testing"
+import (
+	"bytes"
+	"testing"
+)
 
 // FuzzLoad loads values and parts that no program has written. They are refused, or the collection can be used.
 func FuzzLoad(f *testing.F) {
@@ -19,6 +22,11 @@ func FuzzLoad(f *testing.F) {
 		openLocked(tab, name, func(c *Collection) { f.Add(c.kind, uint8(9), c.AppendTo(nil)) })
 	}
 	tab.Close()
+	for _, member := range [][]byte{[]byte("short"), bytes.Repeat([]byte("long"), 20)} { // each is there twice
+		element := func(score byte) []byte { return append([]byte{7: score}, member...) }
+		f.Add(uint8(KindSorted), uint8(FirstPart), appendPart(appendPart(nil, element(1)), element(2)))
+		f.Add(uint8(KindSorted), uint8(Whole), []byte(packed(nil).splice(nil, 0, 0, element(2), element(1))))
+	}
 	f.Fuzz(func(t *testing.T, kind, part uint8, value []byte) {
 		if kind < KindHash || kind > KindStream {
 			return
@@ -33,7 +41,7 @@ func FuzzLoad(f *testing.F) {
 			var c Collection
 			c.Open(s, h, []byte("k"), kind, false)
 			if c.Load(value) == nil {
-				useCollection(&c)
+				useCollection(t, &c)
 			}
 			c.Discard()
 			return
@@ -45,12 +53,16 @@ func FuzzLoad(f *testing.F) {
 		defer s.Unlock()
 		var c Collection
 		c.Open(s, h, []byte("k"), kind, true)
-		useCollection(&c)
+		useCollection(t, &c)
 		c.Close(Meta{})
 	})
 }
 
-func useCollection(c *Collection) {
+func useCollection(t *testing.T, c *Collection) {
+	if c.kind == KindSorted {
+		c.SetScore(make([]byte, packedMost), 0) // the set now has trees
+		checkMembers(t, c)
+	}
 	for _, e := range all(c) {
 		switch c.kind {
 		case KindList:

@@ -12,7 +12,8 @@ import (
 type order uint8
 
 const (
-	byField  order = iota // hash: field and value, by the field's hash. Sorted set, by member: member and score
+	byField  order = iota // hash: field and value, by the field's hash
+	byName                // second tree of a sorted set: member and score, or a stub; by the member's hash
 	byMember              // set: member, by its hash
 	byScore               // sorted set: score as 8 sortable bytes, member; by these bytes
 	byPlace               // list: element
@@ -52,7 +53,7 @@ func cutKey(e []byte) (key, value []byte) {
 // keyOf returns the part of an element by which it is found.
 func (o order) keyOf(e []byte) []byte {
 	switch o {
-	case byField, byKey:
+	case byField, byName, byKey:
 		key, _ := cutKey(e)
 		return key
 	case byScore:
@@ -71,7 +72,7 @@ type target struct {
 // targetOf returns the target of an element with a key, and for byScore with the score's sortable bits.
 func (o order) targetOf(key []byte, score uint64) target {
 	switch o {
-	case byField, byMember:
+	case byField, byName, byMember:
 		return target{elementHash(key), key}
 	case byScore:
 		return target{score, key}
@@ -88,6 +89,10 @@ func (o order) numberOf(e []byte) uint64 {
 		return 0
 	case byKey:
 		return streamNumber(o.keyOf(e))
+	case byName:
+		if e[0] == keyless {
+			return load8(e[1:])
+		}
 	}
 	return elementHash(o.keyOf(e))
 }

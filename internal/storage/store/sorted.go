@@ -4,7 +4,7 @@ import "bytes"
 
 // A large sorted set has two trees: main has its elements by score, members has the scores by
 // member. A score in members lacks the zero bytes at its end, which are most of an integer's. That
-// tree is only in memory, so it is no part of a format.
+// tree is only in memory, so it is no part of a format. For a long member, it has only a stub: see stub.go.
 
 // SetScore adds a member to a sorted set, or changes its score. score must be a number.
 func (c *Collection) SetScore(member []byte, score float64) (created bool) {
@@ -19,7 +19,7 @@ func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 		if ok {
 			to++
 		}
-		if c.packed.fits(i, to, e) {
+		if c.fitsPacked(i, to, e) {
 			if ok {
 				c.splice(i, to)
 			}
@@ -35,7 +35,10 @@ func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 // moveMember puts an element in its place in both trees.
 func (c *Collection) moveMember(e []byte) (created bool) {
 	x := target{byScore.numberOf(e), e[8:]}
-	member := byField.targetOf(x.rest, 0)
+	if isLong(x.rest) {
+		return c.moveLongMember(&x, e)
+	}
+	member := byName.targetOf(x.rest, 0)
 	ok := c.members.find(&member, &c.q, true)
 	if ok {
 		_, old := cutMember(c.members.elem(&c.q))
@@ -53,15 +56,68 @@ func (c *Collection) moveMember(e []byte) (created bool) {
 		c.members.insert(&c.q, c.memberOf(e), uint8(member.key))
 	}
 	c.main.findInLeaf(&x, &c.p, true)
-	c.main.insert(&c.p, e, 0)
+	c.insertScored(e)
 	return !ok
 }
 
-// addMember adds the member of an element, which is new, to members.
-func (c *Collection) addMember(e []byte) {
-	x := byField.targetOf(e[8:], 0)
+// moveLongMember is moveMember for a long member. x is the target of the element in main.
+func (c *Collection) moveLongMember(x *target, e []byte) (created bool) {
+	old, ok := c.scoreOf(x.rest)
+	if ok && old == x.key {
+		return false
+	}
+	if ok {
+		c.deleteFound(old, x.rest)
+	}
+	c.take()
+	c.main.find(x, &c.p, true)
+	c.addMember(c.main.beside(&c.p, -1), e)
+	c.insertScored(e)
+	return !ok
+}
+
+// insertScored inserts an element into main at c.p. If the locator of the next member would then
+// lead to the new element, insertScored extends that locator.
+func (c *Collection) insertScored(e []byte) {
+	next := c.main.beside(&c.p, 0)
+	if next != nil && isLong(next[8:]) {
+		needed := locatorLength(e, next)
+		if needed > 0 && needed > locatorLength(c.main.beside(&c.p, -1), next) {
+			c.findMember(next[8:])
+			c.removeMember()
+			c.addMember(e, next)
+		}
+	}
+	c.main.insert(&c.p, e, 0)
+}
+
+// addMember adds the member of an element to members, which must not contain it yet. previous is
+// the element before it in main, or nil.
+func (c *Collection) addMember(previous, e []byte) {
+	x := byName.targetOf(e[8:], 0)
+	if isLong(x.rest) && c.addStub(x.key, previous, e) {
+		return
+	}
 	c.members.find(&x, &c.q, true)
 	c.members.insert(&c.q, c.memberOf(e), uint8(x.key))
+}
+
+// loadMember is addMember for an element that comes from outside. It returns false if the set
+// already contains the member. It may change c.p.
+func (c *Collection) loadMember(previous, e []byte) bool {
+	if isLong(e[8:]) {
+		_, exists := c.scoreOf(e[8:])
+		if !exists {
+			c.addMember(previous, e)
+		}
+		return !exists
+	}
+	x := byName.targetOf(e[8:], 0)
+	if c.members.find(&x, &c.q, true) {
+		return false
+	}
+	c.members.insert(&c.q, c.memberOf(e), uint8(x.key))
+	return true
 }
 
 // memberOf writes the element of members for an element of main to c.member.
@@ -70,46 +126,115 @@ func (c *Collection) memberOf(e []byte) []byte {
 	return c.member
 }
 
-// cutMember divides an element of members into the member and its score, as sortable bits.
+// cutMember divides an element of members that is not keyless into the member and its score, as sortable bits.
 func cutMember(e []byte) (member []byte, bits uint64) {
 	member, score := cutKey(e)
 	return member, firstEight(score)
 }
 
-// scoreOf returns the score of a member as sortable bits. c.q then leads to the member.
+// findMember makes c.q lead to a member in members, or else to the stub with the member's hash.
+// If the set does not contain the member, that stub may belong to another one.
+func (c *Collection) findMember(member []byte) (found bool) {
+	x := byName.targetOf(member, 0)
+	if c.members.find(&x, &c.q, false) {
+		return true
+	}
+	return isLong(member) && c.members.find(&target{key: x.key}, &c.q, false) && isStub(c.members.elem(&c.q))
+}
+
+// scoreOf returns the score of a member as sortable bits. c.q then leads to the member or to its stub.
+// For a stub, c.p also leads to the member in main.
 func (c *Collection) scoreOf(member []byte) (bits uint64, ok bool) {
-	x := byField.targetOf(member, 0)
-	if !c.members.find(&x, &c.q, false) {
+	if !c.findMember(member) {
 		return 0, false
 	}
-	_, bits = cutMember(c.members.elem(&c.q))
-	return bits, true
+	e := c.members.elem(&c.q)
+	if e[0] != keyless {
+		_, bits = cutMember(e)
+		return bits, true
+	}
+	bits = stub(e).score()
+	return bits, c.main.find(&target{bits, member}, &c.p, false)
+}
+
+// placeFound makes c.p lead to the member that scoreOf has just found, unless it already does.
+func (c *Collection) placeFound(score uint64, member []byte) {
+	if !isLong(member) || !isStub(c.members.elem(&c.q)) {
+		c.main.find(&target{score, member}, &c.p, false)
+	}
 }
 
 func (c *Collection) deleteMember(member []byte) bool {
 	score, ok := c.scoreOf(member)
-	if !ok {
-		return false
+	if ok {
+		c.deleteFound(score, member)
 	}
-	c.main.find(&target{score, member}, &c.p, false)
+	return ok
+}
+
+// deleteFound removes the member that scoreOf has just found from both trees.
+func (c *Collection) deleteFound(score uint64, member []byte) {
+	c.placeFound(score, member)
 	c.take()
 	c.main.remove(&c.p)
+	c.removeMember()
+}
+
+// removeMember removes the member or the stub at c.q from members.
+func (c *Collection) removeMember() {
+	number, shared := prefixNumberOf(c.members.elem(&c.q))
 	c.members.remove(&c.q)
-	return true
+	if shared {
+		c.releasePrefix(number)
+	}
 }
 
 // cutMembers removes the members at the places from … to-1 of main from members.
 func (c *Collection) cutMembers(from, to int) {
 	if from == 0 && to == int(c.main.count) {
-		c.members.cut(from, to)
+		c.members.dropSubtree(c.members.root)
+		c.members.root = 0
 		return
 	}
 	c.main.seek(from, &c.p)
 	for ; from < to && c.main.stepToNextLeaf(&c.p); from++ {
-		x := byField.targetOf(c.main.elem(&c.p)[8:], 0)
-		c.members.find(&x, &c.q, false)
-		c.members.remove(&c.q)
+		c.findMember(c.main.elem(&c.p)[8:])
+		c.removeMember()
 		c.p.pos++
+	}
+}
+
+// membersByHash is ByHash for a large sorted set.
+func (c *Collection) membersByHash(from uint64, yield func(uint64, Element) bool) {
+	// A stub is the first of the elements with its hash, but members with equal hashes must be returned
+	// in the order of their bytes. So the member of a stub waits until the next element is known.
+	var waiting Element
+	var waitingHash uint64
+	var locator []byte
+	var p path
+	c.members.find(&target{key: from}, &p, true)
+	for ; c.members.stepToNextLeaf(&p); p.pos++ {
+		e := c.members.elem(&p)
+		hash := byName.numberOf(e)
+		if waiting.Key != nil && (hash != waitingHash || bytes.Compare(waiting.Key, byName.keyOf(e)) < 0) {
+			if !yield(waitingHash, waiting) {
+				return
+			}
+			waiting = Element{}
+		}
+		if e[0] != keyless {
+			member, score := cutMember(e)
+			if !yield(hash, Element{Key: member, Score: scoreOf(score)}) {
+				return
+			}
+		} else if isStub(e) {
+			locator = c.appendLocator(locator[:0], e)
+			waiting = c.locate(stub(e).score(), locator)
+			waitingHash = hash
+		}
+	}
+	if waiting.Key != nil {
+		yield(waitingHash, waiting)
 	}
 }
 
@@ -122,8 +247,8 @@ func (c *Collection) Rank(member []byte) (i int, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	i, _ = c.below(target{score, member})
-	return i, true
+	c.placeFound(score, member)
+	return c.main.place(&c.p), true
 }
 
 // BelowScore returns how many members of a sorted set have a score below this one, or an equal one too.

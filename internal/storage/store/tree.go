@@ -262,6 +262,24 @@ func (t *tree) place(p *path) int {
 // elem returns the element at p, which must not be behind the last one of its leaf.
 func (t *tree) elem(p *path) []byte { return t.nodes.node(p.leaf).elem(t.order, p.pos) }
 
+// beside returns the element at an offset from p, which may be in another leaf, or nil if there is none.
+func (t *tree) beside(p *path, offset int) []byte {
+	if t.root == 0 {
+		return nil
+	}
+	leaf := t.nodes.node(p.leaf)
+	if pos := p.pos + offset; pos >= 0 && pos < leaf.len() {
+		return leaf.elem(t.order, pos)
+	}
+	place := t.place(p) + offset
+	if place < 0 || place >= int(t.count) {
+		return nil
+	}
+	var other path
+	t.seek(place, &other)
+	return t.elem(&other)
+}
+
 // stepToNextLeaf moves a path that is behind the last element of a leaf to the next leaf. It returns false
 // at the end of the tree.
 func (t *tree) stepToNextLeaf(p *path) bool {

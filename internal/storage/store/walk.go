@@ -86,21 +86,15 @@ func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
 			}
 			return
 		}
-		t := &c.main
 		if c.kind == KindSorted {
-			t = &c.members
+			c.membersByHash(from, yield)
+			return
 		}
+		t := &c.main
 		t.find(&target{key: from}, &c.p, true)
 		for ; t.stepToNextLeaf(&c.p); c.p.pos++ {
 			raw := t.elem(&c.p)
-			var e Element
-			if c.kind == KindSorted {
-				member, score := cutMember(raw)
-				e = Element{Key: member, Score: scoreOf(score)}
-			} else {
-				e = read(c.kind, raw)
-			}
-			if !yield(t.order.numberOf(raw), e) {
+			if !yield(t.order.numberOf(raw), read(c.kind, raw)) {
 				return
 			}
 		}

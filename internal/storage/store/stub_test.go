@@ -1,0 +1,181 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// colliding returns a text of 32 bytes after which elementHash has forgotten id. Texts that continue
+// it with the same bytes, at least one, have the same hash.
+func colliding(id int) string {
+	return fmt.Sprintf("%024d", id) + string(le.AppendUint64(nil, 0xd6e8feb86659fd93))
+}
+
+// testMember returns member i of a sequence that has every case of stub.go.
+func testMember(i int) []byte {
+	id := i / 10
+	long := strings.Repeat("p", 70)
+	return []byte([...]string{
+		fmt.Sprint(id),
+		fmt.Sprint(id, long),
+		fmt.Sprint(long, id),
+		fmt.Sprint(long, id%3, long, id),
+		fmt.Sprint(long[:id%60], id),          // short, but between long members
+		strings.Repeat("p", id%300),           // the empty member, and members that are prefixes of others
+		fmt.Sprint(long[:60], id, long),       // its locator is almost a short member
+		colliding(id) + long,                  // equal hashes
+		colliding(id) + "s",                   // equal hashes of short members
+		fmt.Sprint(colliding(id%3), long, id), // equal numbers of shared prefixes
+	}[i%10])
+}
+
+// checkMembers verifies that the second tree of a large sorted set agrees with the first one.
+func checkMembers(t testing.TB, c *Collection) {
+	t.Helper()
+	members := c.members
+	members.count = uint32(members.nodes.node(members.root).total())
+	checkTree(t, &members)
+
+	uncounted := map[uint64]int{} // for each shared prefix, its stubs minus its reference count
+	var p path
+	for members.seek(0, &p); members.stepToNextLeaf(&p); p.pos++ {
+		e := members.elem(&p)
+		if number, ok := prefixNumberOf(e); ok {
+			uncounted[number]++
+		} else if e[0] == keyless && !isStub(e) {
+			uncounted[byName.numberOf(e)] -= max(int(le.Uint32(e[keylessHead:])), 1)
+		}
+	}
+	for number, n := range uncounted {
+		if n != 0 {
+			t.Fatalf("the reference count of the shared prefix %#x is wrong by %d", number, n)
+		}
+	}
+
+	want := all(c)
+	slices.SortFunc(want, func(a, b Element) int {
+		return cmp.Or(cmp.Compare(elementHash(a.Key), elementHash(b.Key)), bytes.Compare(a.Key, b.Key))
+	})
+	middle := elementHash(want[len(want)/2].Key)
+	for _, from := range []uint64{0, middle} {
+		want = slices.DeleteFunc(want, func(e Element) bool { return elementHash(e.Key) < from })
+		var got []Element
+		for position, e := range c.ByHash(from) {
+			if position != elementHash(e.Key) {
+				t.Fatalf("ByHash returned %q at %#x, want it at its hash", e.Key, position)
+			}
+			got = append(got, e)
+		}
+		sameMember := func(a, b Element) bool { return bytes.Equal(a.Key, b.Key) && cmp.Compare(a.Score, b.Score) == 0 }
+		if !slices.EqualFunc(got, want, sameMember) {
+			t.Fatalf("ByHash(%#x) returned %d members:%s\nwant %d:%s", from, len(got), describe(got), len(want), describe(want))
+		}
+	}
+}
+
+// FuzzSortedSet compares a sorted set with a slice. Each pair of bytes is a member and an operation.
+func FuzzSortedSet(f *testing.F) {
+	smallNodes(f)
+	var seed []byte
+	for i := range 700 {
+		seed = append(seed, byte(i*7), byte(i/3))
+	}
+	f.Add(seed)
+	f.Fuzz(func(t *testing.T, ops []byte) {
+		table := New(Options{Stripes: 1})
+		defer table.Close()
+		want := newPlain(KindSorted)
+		for ; len(ops) >= 2; ops = ops[2:] {
+			member, op := testMember(int(ops[0])), ops[1]
+			openLocked(table, "z", func(c *Collection) {
+				c.PackLargerSortedSets = op&4 != 0
+				if score := float64(op % 4 / 2); op%4 < 3 {
+					c.SetScore(member, score)
+					want.setScore(member, score)
+				} else {
+					c.Delete(member)
+					want.delete(member)
+				}
+				if got := all(c); !equalElements(got, want.elements) {
+					t.Fatalf("the set has%s\nwant%s", describe(got), describe(want.elements))
+				}
+				if c.large && c.Len() > 0 {
+					checkMembers(t, c)
+				}
+			})
+		}
+	})
+}
+
+func TestSortedSet_StoresLongMembersOnce(t *testing.T) {
+	const count = 2000
+	long := strings.Repeat("x", 300)
+	for name, at := range map[string]func(i int) Element{
+		"distinct scores": func(i int) Element { return Element{Key: fmt.Append(nil, long, i), Score: float64(i)} },
+		"one score":       func(i int) Element { return Element{Key: fmt.Append(nil, i, long)} },
+		"one prefix":      func(i int) Element { return Element{Key: fmt.Append(nil, long, i)} },
+		"many prefixes":   func(i int) Element { return Element{Key: fmt.Append(nil, i%30, long, i)} },
+	} {
+		for _, bulk := range []bool{false, true} {
+			table := New(Options{Stripes: 1})
+			openLocked(table, "z", func(c *Collection) {
+				if bulk {
+					c.Fill(count, at)
+				}
+				for i := range count {
+					c.Add(at(i * 7919 % count))
+				}
+				checkMembers(t, c)
+			})
+			if got := table.Stats().Data / count; got > 420 {
+				t.Errorf("%s, bulk %v: a member of about 304 bytes takes %d bytes, want at most 420", name, bulk, got)
+			}
+			table.Close()
+		}
+	}
+}
+
+func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
+	long := strings.Repeat("p", 64)
+	a, b := colliding(1)+long, colliding(2)+long
+	if elementHash([]byte(a)) != elementHash([]byte(b)) {
+		t.Fatal("the members of this test do not collide")
+	}
+	table := New(Options{Stripes: 1})
+	defer table.Close()
+	openLocked(table, "z", func(c *Collection) {
+		c.grow()
+		for _, member := range []string{"", b, a, a + "1", a + "2", b + "1", b + "2"} {
+			c.SetScore([]byte(member), 0)
+			checkMembers(t, c)
+		}
+		if _, ok := c.Get([]byte(colliding(3) + long)); ok {
+			t.Error("Get found an absent member by the stub of another one")
+		}
+		// The empty member has the same key in the second tree as a stub.
+		c.Delete(nil)
+		if c.addStub(elementHash(nil), nil, c.write([]byte(a), nil, 0)) || c.retainPrefix(elementHash(nil), nil) {
+			t.Error("a keyless element got the hash of the empty member")
+		}
+	})
+}
+
+func TestSortedSet_StaysPackedUpToItsLimit(t *testing.T) {
+	for larger, want := range map[bool]int{false: 20, true: 81} { // each member takes 50 bytes
+		table := New(Options{Stripes: 1})
+		openLocked(table, "z", func(c *Collection) {
+			c.PackLargerSortedSets = larger
+			for !c.large {
+				c.SetScore(fmt.Appendf(nil, "%040d", c.Len()), 0)
+			}
+			if got := c.Len() - 1; got != want {
+				t.Errorf("with PackLargerSortedSets %v, %d members stayed packed, want %d", larger, got, want)
+			}
+		})
+		table.Close()
+	}
+}
