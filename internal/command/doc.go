@@ -48,7 +48,8 @@
 // Little-endian.
 //
 //	offset  size
-//	0       1    cluster version (SetVersion); plus 128 if the session has a predecessor
+//	0       1    cluster version (SetVersion); plus 128 if the session has a predecessor;
+//	             plus 32 if sorted sets are packed as in version 4 (PackSortedSets)
 //	1       1    flags: bit 0, a session follows the header;
 //	             bit 1, the log time goes back to the timestamp (StepBack);
 //	             bit 2, calls write their replies in RESP3;

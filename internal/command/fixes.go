@@ -37,6 +37,9 @@ const (
 	// FixFlushInScripts logs a flush in a script or transaction as a flush op, which watches report as a flush. Before,
 	// such a flush deleted key by key, and a flush among other ops dropped the changes of all watches.
 	FixFlushInScripts = Fix(clusterversion.V4)
+	// FixPackedSortedSets keeps a sorted set packed up to 4 KiB instead of 1 KiB. Its elements are the
+	// same in both forms, so the change log can still record the command. Only the pages of ZSCAN differ.
+	FixPackedSortedSets = Fix(clusterversion.V4)
 )
 
 // In reports whether the entries of a cluster version have the fix.

@@ -149,8 +149,12 @@ func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
 	}
 	commit := NewCommit(MaxValueBytes, clusterversion.V2)
 	commit.Execute(1, AppendClock(nil), 1)
+	PackSortedSets(commit.Entry(), clusterversion.V4)
 	parts, err := theTable.SplitCommit(commit.Entry())
 	if err != nil || VersionOf(parts.Writes()) != 2 {
 		t.Errorf("the writes of a transaction of version 2 are %q (%v)", parts.Writes(), err)
+	}
+	if h, _, err := decodeHeader(SetSession(parts.Writes(), Session{Seq: 1})); err != nil || !h.packLarger {
+		t.Errorf("the entry has lost the flag of PackSortedSets (%v)", err)
 	}
 }

@@ -80,6 +80,20 @@ func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 	}
 }
 
+func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T) {
+	t.Parallel()
+	options := harness.Options{Dir: "/data", FS: vfs.NewMem(), Policy: wal.Never}
+	var before map[string]string
+	t.Run("run", func(t *testing.T) {
+		h := harness.New(t, options)
+		h.Connect().Exchange(resptest.Inline(`EVAL "redis.call('ZADD', KEYS[1], 1, string.rep('m', 2000))" 1 z`))
+		before = tablesOf(h)
+	})
+	if after := tablesOf(harness.New(t, options)); len(before) != 1 || !maps.Equal(before, after) {
+		t.Errorf("the tables have %.100q after a restart, want %.100q", after, before)
+	}
+}
+
 // writeThen writes keys of several partitions and publishes. Then it counts to ARGV[1].
 const writeThen = `redis.call('INCR', 'n') redis.call('RPUSH', 'list', 'x') redis.call('DEL', 'old')
 redis.call('PUBLISH', 'news', 'x')

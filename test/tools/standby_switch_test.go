@@ -147,6 +147,27 @@ func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
 	})
 }
 
+func TestStandby_PacksSortedSetsLikeItsSource(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			_, source := start(t, 1, 1)
+			_, target := start(t, nodes, 2)
+			f := startFollower(t, &standby.Follower{Source: source, Target: target})
+			f.await()
+			for _, key := range []string{"a", "b", "c", "d"} { // one replay can span both partitions
+				run(t, source, words("ZADD", key, 1, strings.Repeat("m", 2000)))
+			}
+			f.await()
+			f.stop()
+			usage := words("MEMORY", "USAGE", "d")
+			if got, want := run(t, target, usage), run(t, source, usage); got != want {
+				t.Errorf("%d nodes: MEMORY USAGE is %v on the standby, want %v as on its source", nodes, got, want)
+			}
+		}
+	})
+}
+
 func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -41,6 +41,7 @@ func (t *Transaction) beginEntry(p *lockedPartition) {
 	}
 	p.entry = command.Begin(p.entry[:0])
 	command.SetValueLimit(p.entry, t.data.MaxValueBytes())
+	command.PackSortedSets(p.entry, t.data.ClusterVersion.Current())
 	p.entry = command.AppendTime(p.entry, t.request.Now)
 	p.ops = 1
 }

@@ -175,6 +175,12 @@ func TestSortedSet_StaysPackedUpToItsLimit(t *testing.T) {
 			if got := c.Len() - 1; got != want {
 				t.Errorf("with PackLargerSortedSets %v, %d members stayed packed, want %d", larger, got, want)
 			}
+			c.Cut(min(want/2, packCount), c.Len())
+		})
+		openLocked(table, "z", func(c *Collection) {
+			if c.large {
+				t.Errorf("with PackLargerSortedSets %v, %d members did not become packed again", larger, c.Len())
+			}
 		})
 		table.Close()
 	}

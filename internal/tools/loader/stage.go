@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -24,8 +25,9 @@ const chunkBytes = 256 << 10
 func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64, err error) {
 	table := store.New(store.Options{Stripes: 1})
 	defer table.Close()
+	importer := command.NewImporter(types.Table(), clusterversion.Oldest) // the server may be older
 	// The time 0 keeps all fields of a hash. Only the node can tell which ones have expired.
-	err = command.NewImporter(types.Table()).Store(table, table.Hash(nil), nil, v, store.Meta{}, 0)
+	err = importer.Store(table, table.Hash(nil), nil, v, store.Meta{}, 0)
 	if err != nil {
 		return 0, resp.ServerError("ERR " + err.Error())
 	}

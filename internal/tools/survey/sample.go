@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -104,6 +105,7 @@ func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte)
 	}
 	entry := command.AppendCall(command.Begin(nil), resp.Args("restore", key, fmt.Sprint(max(ttl, 0)), string(payload)))
 	m.index++
+	command.SetVersion(entry, clusterversion.Newest)
 	command.SetTimestamp(entry, time.Now().UnixMilli())
 	// The value of an unknown module has no place in the table; the report names the module.
 	_ = m.applier.Apply(m.table, m.index, entry, command.SinkFunc(func(int, *command.Result) {}))

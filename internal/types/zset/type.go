@@ -39,6 +39,10 @@ func encoding(e *store.Entry) string {
 
 func elementBytes(e *store.Element, large bool) int {
 	const score = 8
+	if large && len(e.Key) > store.LongMemberBytes { // the second tree has only a stub
+		const stub = 22
+		return len(e.Key) + score + 4 + stub
+	}
 	if large { // the member is in two trees
 		return 2 * (len(e.Key) + score + 4)
 	}

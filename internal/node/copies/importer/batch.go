@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -204,7 +205,10 @@ type worker struct {
 	hashed [32]hashedKey
 }
 
-func (i *job) newWorker() *worker { return &worker{job: i, types: command.NewImporter(i.Commands)} }
+func (i *job) newWorker() *worker {
+	// Other replicas load the snapshots of this import, so they get the same form at any version.
+	return &worker{job: i, types: command.NewImporter(i.Commands, clusterversion.Newest)}
+}
 
 // hashedKey is a key with its hash.
 type hashedKey struct {

@@ -1,0 +1,47 @@
+package types_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func TestSortedSet_IsPackedUpTo4KiBFromVersion4On(t *testing.T) {
+	member := strings.Repeat("m", 2000)
+	for _, version := range []clusterversion.Version{clusterversion.V3, clusterversion.V4} {
+		x := commandtest.New(t, types.Table(), 2)
+		x.Version = version
+		x.Line("ZADD added 1 " + member)
+		x.Line("COPY added copied")
+		x.Line("ZUNIONSTORE union 1 added")
+		_, dump, _ := strings.Cut(strings.TrimSuffix(x.Line("DUMP added"), "\r\n"), "\r\n")
+		x.Run(resp.Args("RESTORE", "restored", "0", dump))
+		find := func(key string) (e store.Entry) {
+			x.Data.LockAll()
+			defer x.Data.UnlockAll()
+			if _, _, found := x.Find([]byte(key), &e); !found {
+				t.Fatalf("version %d: the key %s is absent", version, key)
+			}
+			return e
+		}
+		added := find("added")
+		x.Entry = command.AppendStore(command.Begin(nil), []byte("stored"), added.Kind, added.AppendValue(nil), 0)
+		x.Apply(nil)
+		x.Version = clusterversion.V1
+		x.Entry = command.AppendCall(command.Begin(nil), resp.Args("zadd", "replayed", "1", member))
+		command.PackSortedSets(x.Entry, version)
+		x.Apply(nil)
+
+		for _, key := range []string{"added", "copied", "union", "restored", "stored", "replayed"} {
+			if e := find(key); e.Large() != (version < clusterversion.V4) {
+				t.Errorf("version %d: Large() = %v for the key %s", version, e.Large(), key)
+			}
+		}
+	}
+}
