@@ -161,7 +161,7 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 		entry []byte
 		want  string
 	}{
-		{"version", changed(0, 33), "has version 33"},
+		{"version", changed(0, 31), "has version 31"},
 		{"code 0", changed(16, 0), "operation 0 is unknown"},
 		{"code 99", changed(16, 99), "operation 99 is unknown"},
 		{"call of no command", AppendCall(Begin(nil), [][]byte{[]byte("nosuch")}), "\"nosuch\" is unknown to this version"},

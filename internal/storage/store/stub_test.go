@@ -72,7 +72,8 @@ func checkMembers(t testing.TB, c *Collection) {
 		}
 		sameMember := func(a, b Element) bool { return bytes.Equal(a.Key, b.Key) && cmp.Compare(a.Score, b.Score) == 0 }
 		if !slices.EqualFunc(got, want, sameMember) {
-			t.Fatalf("ByHash(%#x) returned %d members:%s\nwant %d:%s", from, len(got), describe(got), len(want), describe(want))
+			t.Fatalf("ByHash(%#x) returned %d members:%s\nwant %d:%s",
+				from, len(got), describe(got), len(want), describe(want))
 		}
 	}
 }
@@ -80,11 +81,13 @@ func checkMembers(t testing.TB, c *Collection) {
 // FuzzSortedSet compares a sorted set with a slice. Each pair of bytes is a member and an operation.
 func FuzzSortedSet(f *testing.F) {
 	smallNodes(f)
-	var seed []byte
-	for i := range 700 {
-		seed = append(seed, byte(i*7), byte(i/3))
+	for _, stride := range []int{1, 7, 10, 13} {
+		var seed []byte
+		for i := range 60 {
+			seed = append(seed, byte(i%40*stride+2), byte(i/3))
+		}
+		f.Add(seed)
 	}
-	f.Add(seed)
 	f.Fuzz(func(t *testing.T, ops []byte) {
 		table := New(Options{Stripes: 1})
 		defer table.Close()
