@@ -86,7 +86,11 @@ func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T)
 	var before map[string]string
 	t.Run("run", func(t *testing.T) {
 		h := harness.New(t, options)
-		h.Connect().Exchange(resptest.Inline(`EVAL "redis.call('ZADD', KEYS[1], 1, string.rep('m', 2000))" 1 z`))
+		conn := h.Connect()
+		for score := range 2 { // the first call is a job, which compiles the script
+			const script = `"redis.call('DEL', 'z') redis.call('ZADD', 'z', ARGV[1], ARGV[2])"`
+			conn.Exchange(resptest.Inline(fmt.Sprintf("EVAL %s 1 z %d %s", script, score, strings.Repeat("m", 2000))))
+		}
 		before = tablesOf(h)
 	})
 	if after := tablesOf(harness.New(t, options)); len(before) != 1 || !maps.Equal(before, after) {
