@@ -179,8 +179,17 @@ func (c *Client) doNatively(
 		cl.req.OpFlags |= wire.CommandReads
 		allowed = readOptions
 	}
+	isReadOnlyScript := strings.HasSuffix(name, "_ro") && slices.Contains(scriptCommands, name)
+	if isReadOnlyScript { // a script may use the leader's lease only if it has a level, even if that is the default
+		cl.req.Flags |= wire.FlagConsistency
+		cl.req.Consistency = wire.ConsistencyDefault
+		allowed |= optConsistency
+	}
 	if err := cl.apply(opts, allowed); err != nil {
 		return nil, err
+	}
+	if isReadOnlyScript { // only leaders run scripts
+		cl.req.Consistency = min(cl.req.Consistency, wire.Lease)
 	}
 	c.describe(cl, name, words, places)
 	if err := c.do(ctx, cl); err != nil {

@@ -47,6 +47,9 @@ const (
 	TagPSubscribe
 	TagMonitor
 	TagClientCaching
+	TagClientReply
+	TagScriptLoad
+	TagScriptExists
 
 	// The server
 	TagTime

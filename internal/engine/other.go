@@ -61,6 +61,9 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	e := c.engine
 	switch r.Query.Code {
 	case wire.OpCount:
+		if e.Clustered && r.Level != wire.Local {
+			return e.listLater(r, nil, c.countBehindBarriers), nil
+		}
 		return c.afterBatches(r, out, c.count)
 	case wire.OpMemory:
 		return e.scanMemory(r)

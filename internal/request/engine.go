@@ -41,8 +41,8 @@ type Host interface {
 	// script or transaction. now is the time for TIME. Answer returns false for any other command.
 	Answer(w *resp.Writer, caller *Caller, c Command, now time.Time) bool
 	// FindScript returns the source of a script that this node's cache lacks, if the cluster has it. It may wait
-	// for other nodes. An error means that the node cannot tell at the moment.
-	FindScript(ctx context.Context, digest []byte) (source []byte, found bool, err error)
+	// for other nodes. An error means that the node cannot tell at the moment. arrived is the request's Now.
+	FindScript(ctx context.Context, digest []byte, arrived int64) (source []byte, found bool, err error)
 	// Receivers returns the number of subscribers that a message would reach now.
 	Receivers(ctx context.Context, m *wire.Message) int64
 	// Publish sends the messages of a commit whose log entries do not carry them, and keeps them. token identifies

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
@@ -58,7 +60,9 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 			}
 		}
 		const script = `"return redis.call('GET', KEYS[1])" 1 k`
-		reads := []string{"GET k", "WATCH k", "MULTI; GET k; EXEC", "EVAL_RO " + script, "SCAN 0", "FT.SEARCH idx *"}
+		reads := []string{
+			"GET k", "WATCH k", "MULTI; GET k; EXEC", "EVAL_RO " + script, "SCAN 0", "DBSIZE", "FT.SEARCH idx *",
+		}
 		leader, follower, strictFollower, router := addrOf(first), addrOf((first+1)%3), addrOf(strict), routerAddr
 		check(leader, "PING", true, reads...)
 		check(router, "PING", true, reads...)
@@ -68,6 +72,14 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 			check(addr, "VEGA CONSISTENCY linearizable", false, reads...)
 			check(addr, "PING", false, "SET k w NX", "EVAL "+script, "BLPOP empty 0.1")
 			check(addr, "WATCH k", false, "MULTI; GET k; EXEC")
+		}
+		native := inprocess.Open(t, client.Options{Addresses: []string{leader}})
+		for _, level := range [][]any{nil, {client.WithConsistency(client.Linearizable)}} {
+			before := hits()
+			_, err := native.Do(t.Context(), "EVAL_RO", append([]any{"return redis.call('GET', 'k')", 1, "k"}, level...)...)
+			if got := hits() > before; err != nil || got != (level == nil) {
+				t.Errorf("the Go client's EVAL_RO with the options %v used a lease: %v, error: %v", level, got, err)
+			}
 		}
 		check(router, "CONFIG SET read-consistency linearizable", false, reads...)
 	})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -24,6 +25,7 @@ var (
 		"GET s#", "HGETALL h#", "GET medium", "MGET s# s#0 s1", "XREAD STREAMS x# 0", "SORT_RO l# BY s*",
 		"MULTI;GET s#;HLEN h#;EXEC", `EVAL_RO "return redis.call('GET', KEYS[1])" 1 s#`, "EVAL_RO return(1) 0",
 		"PING", "SELECT 0", "MULTI;DISCARD;CLIENT GETNAME", strings.Repeat("GET s1;", 39) + "GET s1",
+		"MULTI;EXEC", "MULTI;PING;SELECT 2;GET s#;SELECT 0;EXEC", "CLIENT REPLY ON", "SCRIPT LOAD " + oneScript,
 	}
 	writeKinds = []string{
 		"INCR s#", "HSET h# f #", "LPOP l#", "RPUSH l# #", "ZADD z# 1 #", "MSET s# 1 s#0 2", "DEL l# z#",
@@ -94,7 +96,9 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 	t.Parallel()
 	kinds := append(slices.Clone(allKinds), "SELECT 1", "GET large", "GETSET large #", "SETRANGE large 300000 x",
 		"LPUSH s# 1", "EVAL_RO error() 1 s#", `EVAL_RO "return redis.call('GET', 'hidden')" 1 s#`, "MOVE s# 1",
-		"DBSIZE", "PUBLISH news #")
+		"PUBLISH news #", "MULTI;SELECT 1;INCR s#;EXEC", "MULTI;CLIENT SETNAME n#;GET s#;EXEC", "MULTI;GET;EXEC",
+		"SCRIPT FLUSH", "SCRIPT EXISTS "+oneDigest, "EVALSHA "+oneDigest+" 1 s#",
+		"DBSIZE", "KEYS s#", "SCAN 0 MATCH h# COUNT 1000")
 	for _, partitions := range []int{1, spreadPartitions} {
 		bubble.Run(t, fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(suite.Seed(t), 1))
@@ -106,13 +110,16 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 			dialRESP3(t, cluster.Addrs()[0], user)
 			addrs := append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr())
 			for round := range suite.Size(40, 400) {
-				lines := []string{"SELECT 0"}
+				lines := []string{"SELECT 0", "CLIENT SETNAME n"}
 				mixture := random.Perm(len(kinds))[:2+random.IntN(8)]
 				for range 60 {
 					lines = append(lines, linesOf(kinds[mixture[random.IntN(len(mixture))]], random.IntN(4))...)
 				}
 				c := dialRESP3(t, addrs[round%len(addrs)])
 				soon(t, "OK", func() string { return c.Words("AUTH ana secret") })
+				if round%3 == 0 { // it gets no invalidations, because it caches nothing
+					c.WantWords("OK", "CLIENT TRACKING ON OPTIN")
+				}
 				c.SendAll(lines...)
 				time.Sleep(time.Duration(random.IntN(6)) * time.Millisecond)
 				to := members[random.IntN(len(members))].ID
@@ -170,5 +177,29 @@ func TestPublish_InAPipelineArrivesInOrderAndAfterTheEarlierWrites(t *testing.T)
 			reader.Want("1", fmt.Sprint("GET k", i))
 			c.WantNext("+OK", 1)
 		}
+	})
+}
+
+func TestPipeline_OfListingsDoesNotBufferTheirLargeReplies(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) { c.OutputLimit = 2 << 20 })
+		key := "doc:" + strings.Repeat("k", 50_000)
+		c := dialRESP3(t, cluster.Addrs()[0], createIndex)
+		for i := range 8 {
+			c.Want(1, fmt.Sprint("HSET ", key, i, " n 1"))
+		}
+		for _, command := range []string{"KEYS *", "FT.SEARCH idx *"} {
+			wantSuccess(t, dialRESP3(t, cluster.Addrs()[1]), slices.Repeat([]string{command}, 30)...)
+		}
+	})
+}
+
+func TestExec_ChecksAKeyThatAnEarlierUserHasWatched(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := dialRESP3(t, startThreeNodes(t, 1).Addrs()[0], "ACL SETUSER ana on nopass ~a +@all",
+			"WATCH hidden", "AUTH ana secret", "MULTI")
+		expectPipeline(c, "INCR a", "QUEUED", "EXEC", "1")
 	})
 }

@@ -68,6 +68,19 @@ var operations = []operation{
 	{name: "a pipeline of 10 × (`SET`, `PUBLISH`)", steps: pipelineOf(10, "SET $a 1; PUBLISH news 1")},
 	{name: "a pipeline of 10 × (`SET`, `MGET` across partitions)", steps: pipelineOf(10, "SET $b 1; MGET $a $x")},
 	{name: "a pipeline of 20 × (`GET`, `PUBLISH`)", steps: pipelineOf(20, "GET $a; PUBLISH news 1")},
+	{name: "a pipeline of 20 × (`SET`, a transaction with `PING`, an empty one)",
+		steps: pipelineOf(20, "SET $a 1; MULTI; PING; GET $a; EXEC; MULTI; EXEC")},
+	{name: "a pipeline of 20 × (`SET`, `CLIENT REPLY`)", steps: pipelineOf(20, "SET $a 1; CLIENT REPLY ON")},
+	{name: "a pipeline of 20 × (`SET`, `SCRIPT LOAD`, `SCRIPT EXISTS`, `EVALSHA`) of one script", steps: pipelineOf(20,
+		"SET $a 1; SCRIPT LOAD "+oneScript+"; SCRIPT EXISTS "+oneDigest+"; EVALSHA "+oneDigest+" 1 $a")},
+	{name: "a pipeline of 20 × (`SET`, `EVALSHA` of an unknown script)",
+		steps: pipelineOf(20, "SET $a 1; EVALSHA "+strings.Repeat("0", 40)+" 1 $a")},
+	{name: "`CLIENT TRACKING`, and a pipeline of 20 × (`SET`, `CLIENT CACHING`, a transaction that reads)",
+		steps: append([]string{"CLIENT TRACKING ON OPTIN"},
+			pipelineOf(20, "SET $a 1; CLIENT CACHING YES; MULTI; PTTL $b; GET $b; EXEC")...)},
+	{name: "a pipeline of 20 × (`SET`, `MGET` across partitions with a reply of 40 KB)",
+		steps: pipelineOf(20, "SET $a 1; MGET $a:large $x")},
+	{name: "a pipeline of 20 × (`GET`, `DBSIZE`, `FT.SEARCH`)", steps: pipelineOf(20, "GET $a; DBSIZE; FT.SEARCH idx *")},
 	{name: "one page of `SCAN`", steps: []string{"SCAN 0 COUNT 1"}},
 	{name: "a `SCAN` through all 12 partitions", steps: []string{"SCAN 0 COUNT 1000"}},
 	{name: "`INFO`", steps: []string{"INFO"}},
@@ -103,6 +116,7 @@ func newZones(m *machines) *zones {
 	for range 20 { // a page of SCAN ends early only if there are keys
 		z.send(resptest.Dial(m.t, z.servers[0]), fmt.Sprintf("MSET $a 1 $b 1 $x 1 $y 1 $a%d 1", time.Now().UnixNano()))
 	}
+	resptest.Dial(m.t, z.servers[0], createIndex, z.keys.Replace("SET $a:large ")+strings.Repeat("x", 40_000))
 	return z
 }
 
@@ -111,7 +125,7 @@ func (z *zones) send(c *resptest.Client, step string) {
 	commands := strings.Split(z.keys.Replace(step), "; ")
 	c.SendAll(commands...)
 	for _, reply := range c.ReceiveN(len(commands)) {
-		if !resptest.Match(reply, resptest.Any) {
+		if !resptest.Match(reply, resptest.Any) && !strings.HasPrefix(reply, "-NOSCRIPT") {
 			z.t.Errorf("%s returned %q", step, reply)
 		}
 	}
@@ -151,10 +165,11 @@ func tripsIn(d time.Duration) int { return int(math.Round(float64(d) / float64(r
 // measure returns the round trips of an operation at a server. The fastest of several runs counts, because the
 // first one may open connections, and others may wait behind background work.
 func (z *zones) measure(server string, steps []string) int {
-	c := resptest.Dial(z.t, server)
-	defer c.Close()
 	fastest := time.Hour
 	for range 5 {
+		c := resptest.Dial(z.t, server)
+		defer c.Close()
+		c.Do("PING")
 		time.Sleep(4 * roundTrip) // the previous run has then released its locks
 		began := time.Now()
 		for _, step := range steps {

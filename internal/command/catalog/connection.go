@@ -165,7 +165,7 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "reply", Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
-			Role: command.RoleRefused, Access: command.AccessRead,
+			Role: command.RoleRefused, Access: command.AccessRead, Tag: command.TagClientReply,
 			Summary: "Says whether the client wants replies. Messages of its channels are always sent.",
 		},
 		{

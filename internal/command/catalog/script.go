@@ -78,7 +78,7 @@ func scriptSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the number of digests",
 			Tips:       "request_policy:all_shards response_policy:agg_logical_and",
 			Syntax:     "sha1...",
-			Role:       command.RoleOnData, Access: command.AccessRead,
+			Role:       command.RoleOnData, Access: command.AccessRead, Tag: command.TagScriptExists,
 			Summary: "Returns whether the server has scripts, by their SHA-1 digests.",
 		},
 		{
@@ -100,7 +100,7 @@ func scriptSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the length of the script",
 			Tips:       tipsAllNodesSucceed,
 			Syntax:     "script",
-			Role:       command.RoleOnData, Access: command.AccessRun,
+			Role:       command.RoleOnData, Access: command.AccessRun, Tag: command.TagScriptLoad,
 			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
 		{

@@ -52,7 +52,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 		if s != nil {
 			break
 		}
-		source, found, findErr := e.Host.FindScript(e.Ctx, args[1])
+		source, found, findErr := e.Host.FindScript(e.Ctx, args[1], ws.caller.Now)
 		if findErr != nil {
 			return findErr
 		}

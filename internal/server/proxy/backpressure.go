@@ -32,6 +32,12 @@ type replyAllowance struct {
 	hasTurn bool
 }
 
+// discards reports whether a read of the scope unordered must run again when it has its turn. No node limits its
+// reply, and it may have failed only because it shared the time and the memory with the others.
+func (a replyAllowance) discards(replyBytes int, failed bool) bool {
+	return a.share > 0 && !a.hasTurn && (failed || replyBytes > a.share)
+}
+
 // windowSize returns how many requests may be pending, and the bytes that their replies may have together. That
 // is a quarter of output-limit, and no more than the connection's equal share of a quarter of buffer-limit.
 func (c *ConnBackend) windowSize() (requests int, budget int64) {
@@ -77,7 +83,8 @@ func (p *partitionRequest) exceededReplyLimit() bool {
 
 // repeatIfTooLarge lets a read wait for its turn if its reply has exceeded the limit, and reports whether it has.
 func (f *forwardedRequest) repeatIfTooLarge() bool {
-	exceeded := false
+	p := &f.parts[0]
+	exceeded := f.scope == unordered && f.discards(len(p.reply.Body), request.ErrorCode(p.replyInRESP()) != "")
 	for i := range f.parts {
 		exceeded = exceeded || f.parts[i].exceededReplyLimit()
 	}
@@ -100,14 +107,19 @@ func (p *partitionRequest) needsTurn() bool {
 	return outgrown && !f.hasTurn && !p.mayHaveExecuted && !f.conn.closed()
 }
 
-// awaitTurn sends the request when its client has room for the reply. request-timeout starts again then.
-func (f *forwardedRequest) awaitTurn() {
-	c := f.conn
+// awaitTurn calls run when the earlier replies are in the output, and the client has room for another one.
+func (c *ConnBackend) awaitTurn(later *request.Reply, run func()) {
 	// The connection now waits for its client, not for the cluster. Otherwise a few clients that do not read
 	// could use up max-requests.
 	c.cluster.Release(c.acquired)
 	c.acquired = 0
-	c.client.AwaitTurn(f.clientReply, func() {
+	c.client.AwaitTurn(later, run)
+}
+
+// awaitTurn sends the request when its client has room for the reply. request-timeout starts again then.
+func (f *forwardedRequest) awaitTurn() {
+	c := f.conn
+	c.awaitTurn(f.clientReply, func() {
 		f.hasTurn = true
 		timeout := c.cluster.RequestTimeout()
 		if f.parts[0].req.Writes() {

@@ -56,7 +56,10 @@ const (
 // mayBundle reports whether a request may be in a bundle. Examples that may not: BLPOP, WATCH, and a script that
 // may write.
 func (c *ConnBackend) mayBundle(in *arrival) bool {
+	isScript := func(cmd request.Command) bool { return cmd.Spec.IsScript() }
 	switch {
+	case in.Tracker != nil && (in.writes || slices.ContainsFunc(in.Commands, isScript)):
+		return false // a node reports the keys that were used only for the request as a whole
 	case in.shape == program: // a killed script aborts its whole bundle, and only a read can simply run again
 		hasOwnOutcome := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
 		isShort := len(in.Commands) <= maxBundled && !slices.ContainsFunc(in.Commands, c.takesLongToCompile)
@@ -71,7 +74,7 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 		return false
 	}
 	// Long writes stay out, because the replies of one log entry share a size limit.
-	return !in.writes || (in.Tracker == nil && in.isShortWrite() && !in.crossPartition)
+	return !in.writes || (in.isShortWrite() && !in.crossPartition)
 }
 
 // readsOf returns the number of keys that a read would use in a log entry. It is above request.MaxReadsInEntry if
@@ -279,6 +282,9 @@ func (p *partitionRequest) refusedAsBundle() bool {
 func (f *forwardedRequest) unbundle() {
 	c := f.conn
 	p := &f.parts[0]
+	// If only the sum of the replies was too large, the pieces can still form a stream. Any other limit would
+	// probably reject them one after the other.
+	streams := f.serial && f.streamable && p.reply.Status == wire.TooLarge
 	p.dropReply()
 	// Decoding cannot fail: this process has encoded the commands.
 	envelope, _ := c.commandOf(p.req.Body, nil)
@@ -299,7 +305,7 @@ func (f *forwardedRequest) unbundle() {
 		to.onePartition = to.scope >= 0
 		to.scope = f.scope
 		piece := c.encode(&r, to, c.Slots(), later)
-		piece.streamable = false // the same limit would probably reject its successors
+		piece.streamable = streams
 		piece.share = f.share
 		piece.skipped = f.skipped
 		piece.writes = f.writes

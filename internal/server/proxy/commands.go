@@ -266,11 +266,27 @@ func (p *partitionRequest) addMissingSource() bool {
 	f := p.parent
 	isScript := f.program != nil && f.program.Form == request.Single
 	unknownAtNode := isScript && p.err == nil && request.ErrorCode(p.reply.Body) == request.ErrNoScript.Code
+	if unknownAtNode {
+		f.conn.noScriptAt = f.conn.nowMs
+	}
 	if !unknownAtNode || !f.conn.addSources(f.program.Commands) {
 		return false
 	}
 	f.encodeProgram()
 	return true
+}
+
+// expectNoScript puts an EVALSHA into a transaction if its connection has just received NOSCRIPT. A plain NOSCRIPT
+// ends its stream, so that addMissingSource keeps the order. In a transaction it is a reply like any other.
+func (f *forwardedRequest) expectNoScript() {
+	const recentMs = 1000
+	r := f.program
+	recent := f.conn.nowMs-f.conn.noScriptAt < recentMs
+	if recent && r != nil && r.Form == request.Single && r.FirstSpec().Has(command.ScriptByDigest) {
+		r.Form = request.Transaction
+		f.complete = completeBundle
+		f.encodeProgram()
+	}
 }
 
 // selectsDatabase reports whether a transaction needs a SELECT in front. Keys carry their database as a prefix,

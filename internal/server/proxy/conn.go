@@ -82,6 +82,7 @@ type ConnBackend struct {
 	atRisk   [][]byte // pushes.AtRisk of the current request
 	// streamsScripts is set if the last script or transaction was part of a stream.
 	streamsScripts bool
+	noScriptAt     int64 // unix ms of the last NOSCRIPT from a node
 	// sessionIndexes has, for each partition, the highest log index that a reply has shown. At the consistency
 	// level SessionReads, later reads must see at least that index (read your writes).
 	sessionIndexes    []uint64
@@ -204,7 +205,7 @@ func (c *ConnBackend) startForwarding(
 	c.serialize(r, &to)
 	switch {
 	case !c.mayEnter(r, to.scope, slots):
-	case to.scope == exclusive && r.Form == request.Single && r.FirstSpec().Kind == command.KindServer:
+	case to.scope <= exclusive && r.FirstSpec().Kind == command.KindServer:
 		return c.forwardKeyspace(r, to, slots)
 	case c.forwardCommands(r, to, slots):
 		return true, nil

@@ -35,13 +35,13 @@ func (d dialed) Send(
 }
 
 // Count implements Client.
-func (d dialed) Count(ctx context.Context, db int) (int64, error) {
-	return d.Client.Count(ctx, within(db)...)
+func (d dialed) Count(ctx context.Context, db int, level wire.Consistency) (int64, error) {
+	return d.Client.Count(ctx, append(within(db), client.WithConsistency(client.Consistency(level)))...)
 }
 
 // CountByDatabase implements Client.
-func (d dialed) CountByDatabase(ctx context.Context) ([]wire.DatabaseCount, error) {
-	return d.Client.CountByDatabase(ctx)
+func (d dialed) CountByDatabase(ctx context.Context, level wire.Consistency) ([]wire.DatabaseCount, error) {
+	return d.Client.CountByDatabase(ctx, client.WithConsistency(client.Consistency(level)))
 }
 
 // Flush implements Client.

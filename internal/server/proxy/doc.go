@@ -35,8 +35,9 @@
 // Consecutive reads and short writes of a partition are sent as one request, which is called a bundle
 // (bundle.go). If the commands of a pipeline would still wait for each other in turn, their connection becomes
 // serial: it sends them all through one queue, as a stream of jobs (serial.go). So the round trips of a pipeline do
-// not grow with its length. Only commands without keys, such as DBSIZE and FT.SEARCH, always run alone
-// (keyspace.go). Streams, bundles and the serial queue are optimizations, and do not change the replies.
+// not grow with its length. The exceptions are commands without keys. Those that only read, such as DBSIZE and
+// FT.SEARCH, run beside other reads but never beside writes, and the others run alone (order.go). Streams, bundles
+// and the serial queue are optimizations, and do not change the replies.
 //
 // # Backpressure
 //

@@ -17,7 +17,7 @@ import (
 )
 
 // This file has the commands about all keys of the cluster, such as DBSIZE, FLUSHALL and SCAN. Each runs on a
-// worker, after the connection's earlier requests have their replies.
+// worker, after the connection's earlier writes have their replies (order.go).
 
 // forwardKeyspace executes a command without keys for a RESP client.
 func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
@@ -32,7 +32,7 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 		c.forwardCommands(r, to, slots)
 	case command.TagDBSize:
 		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
-			n, err := c.cluster.connected().Count(ctx, caller.Database)
+			n, err := c.cluster.connected().Count(ctx, caller.Database, min(caller.Level, wire.Lease))
 			w.Int(n)
 			return err
 		})
@@ -46,7 +46,6 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 			return c.cluster.connected().Flush(ctx, db)
 		})
 	default:
-		level := r.Level
 		c.inBackground(r, 0, func(ctx context.Context, w *resp.Writer) error {
 			lister := &request.Lister{
 				Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
@@ -54,7 +53,7 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 				ClusterVersion: c.cluster.Version().Current(),
 				PageMayGrow:    func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 			}
-			lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister, level: level}
+			lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister, level: caller.Level}
 			return lister.Execute(w, request.Command{Spec: spec, Args: args})
 		})
 	}
@@ -63,6 +62,9 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 
 // background is work about the whole cluster. It implements Task and request.Step.
 type background struct {
+	replyAllowance      // set only for the scope unordered
+	discarded      bool // the work must be done again when it has its turn
+
 	conn    *ConnBackend
 	later   *request.Reply
 	forRESP bool
@@ -80,6 +82,9 @@ func (c *ConnBackend) inBackground(
 	b := &background{conn: c, later: c.client.Defer(), forRESP: r.Ordered(), timeout: timeout, work: work}
 	b.atRisk = c.atRisk
 	b.isScan = r.IsScan()
+	if b.forRESP && ReadsWholeCluster(r.FirstSpec()) {
+		b.replyAllowance = c.newAllowance()
+	}
 	b.later.Step = b
 	c.cluster.Start(b)
 }
@@ -92,7 +97,11 @@ func (b *background) Run() {
 		ctx, cancel = context.WithTimeout(ctx, b.timeout)
 		defer cancel()
 	}
-	if err := b.work(ctx, b.later.W); err != nil {
+	err := b.work(ctx, b.later.W)
+	b.discarded = b.discards(len(b.later.W.Buf), err != nil)
+	if b.discarded {
+		b.later.W.Buf = nil
+	} else if err != nil {
 		b.later.W.Buf = nil
 		b.later.Err = clientError(err, b.forRESP)
 	}
@@ -101,6 +110,16 @@ func (b *background) Run() {
 }
 
 func (b *background) Resume(*request.Reply, int64) (complete bool) {
+	if b.discarded {
+		b.conn.awaitTurn(b.later, func() {
+			b.hasTurn = true
+			b.conn.cluster.Start(b)
+		})
+		return false
+	}
+	if b.share > 0 {
+		b.conn.window.Note(len(b.later.W.Buf))
+	}
 	b.conn.releasePending(1)
 	return true
 }

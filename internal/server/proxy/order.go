@@ -24,10 +24,24 @@ const (
 	// commands that use keys which they do not name, such as SORT BY.
 	allPartitions scope = -1
 	// exclusive is for commands without keys, such as FLUSHALL. No other request may be pending at the same
-	// time. It is also for the transactions of a client with a cache: such a client recognizes its own writes
-	// by their log entries, so they must not share an entry.
+	// time.
 	exclusive scope = -2
+	// unordered is for the commands of ReadsWholeCluster. They have no queue, and run beside any other reads. But
+	// they cannot be part of a stream, so no write may be pending at the same time.
+	unordered scope = -3
 )
+
+// maxUnordered limits the requests of the scope unordered that run concurrently, because each may be expensive.
+const maxUnordered = 64
+
+// ReadsWholeCluster reports whether a command only reads, and concerns keys that it does not name.
+func ReadsWholeCluster(spec *command.Spec) bool {
+	switch spec.Tag {
+	case command.TagDBSize, command.TagScan, command.TagKeys, command.TagRandomKey:
+		return true
+	}
+	return spec.Has(command.QueriesIndex) && spec.Tag != command.TagFTCursor // that one advances its cursor
+}
 
 // route says where a request goes.
 type route struct {
@@ -45,9 +59,7 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	to.scope = exclusive
 	if r.Form != request.Single {
 		to.partition, to.crossPartition = r.Locate(slots)
-		if r.Tracker == nil {
-			to.scope = allPartitions
-		}
+		to.scope = allPartitions
 		return to
 	}
 	spec := r.FirstSpec()
@@ -64,6 +76,8 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 		to.scope = scope(to.partition)
 	case onData, spec.IsScript(), spec.Has(command.Publishes):
 		to.scope = allPartitions
+	case ReadsWholeCluster(spec):
+		to.scope = unordered
 	}
 	return to
 }
@@ -71,7 +85,7 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 // order has the queues of one connection.
 type order struct {
 	last   map[scope]*forwardedRequest // the last request of each queue
-	newest scope                       // of the latest request
+	newest scope                       // of the latest request that has a queue, or else unordered
 	// partitions is the number of partitions at the time when the pending requests got their scopes. A
 	// different number means that a split has happened.
 	partitions int
@@ -79,7 +93,11 @@ type order struct {
 	// written has, for each kind of write, the partitions that have got one since no request was pending: 0 for
 	// none, the number of a single partition plus one, or severalPartitions.
 	written [command.PushKinds]scope
-	serial  serialState
+	// mayWrite and unordered describe the requests since none was pending: whether one of them was not a read, and
+	// how many had the scope unordered.
+	mayWrite  bool
+	unordered int
+	serial    serialState
 	// hasJobs is set if the queue of allPartitions has had a request that needs a job, since it was last empty.
 	hasJobs bool
 }
@@ -115,12 +133,18 @@ func (o *order) pushMustWait(push command.PushKind, s scope) bool {
 // after a split, which has moved some keys into another scope.
 func (c *ConnBackend) mayEnter(r *request.Request, s scope, slots *ring.Table) bool {
 	o := &c.order
-	sameKind := s != exclusive && min(s, 0) == min(o.newest, 0)
+	writes := s == exclusive || r.MayWrite()
+	sameKind := s == unordered || o.newest == unordered || (s != exclusive && min(s, 0) == min(o.newest, 0))
 	split := slots.Len() != o.partitions
 	switch {
 	case c.pending == 0:
 		clear(o.written[:])
-	case split, !sameKind:
+		o.newest = s
+		o.mayWrite = false
+		o.unordered = 0
+	case split, !sameKind, writes && o.unordered > 0:
+		return false
+	case s == unordered && (o.mayWrite || o.unordered == maxUnordered):
 		return false
 	case s >= 0 && o.pushMustWait(r.FirstSpec().Pushes, s):
 		o.serial.begin(serialCommands)
@@ -129,13 +153,21 @@ func (c *ConnBackend) mayEnter(r *request.Request, s scope, slots *ring.Table) b
 	if split && o.failed.includes(allPartitions) {
 		o.failed.add(allPartitions)
 	}
-	o.newest = s
+	if s == unordered {
+		o.unordered++
+	} else {
+		o.newest = s
+	}
+	o.mayWrite = o.mayWrite || writes
 	o.partitions = slots.Len()
 	return true
 }
 
 // add puts a request at the end of its queue.
 func (o *order) add(f *forwardedRequest) {
+	if f.scope == unordered {
+		return
+	}
 	if o.last == nil {
 		o.last = map[scope]*forwardedRequest{}
 	}

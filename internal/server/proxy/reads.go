@@ -27,6 +27,10 @@ func (run *readRun) interrupt() {
 	run.length = 0
 }
 
+// InterruptReads must be called for a command that the front end leaves pending. Otherwise each read between two
+// such commands would wait for its own barrier.
+func (c *ConnBackend) InterruptReads() { c.reads.interrupt() }
+
 // maxForwardedRun is the number of consecutive reads that may join a bundle of writes. Further reads wait for
 // the replies to the writes, and then take the shortcut.
 const maxForwardedRun = request.MaxReadsInEntry

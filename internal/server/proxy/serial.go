@@ -93,7 +93,7 @@ func shapeOf(r *request.Request) shape {
 // serialize moves a request into the queue of allPartitions if its connection is serial.
 func (c *ConnBackend) serialize(r *request.Request, to *route) {
 	s := &c.order.serial
-	if to.scope == exclusive || (to.scope >= 0 && s.left == 0) {
+	if to.scope <= exclusive || (to.scope >= 0 && s.left == 0) {
 		s.shape = plain
 		return
 	}
@@ -114,8 +114,6 @@ func (c *ConnBackend) serialize(r *request.Request, to *route) {
 func (c *ConnBackend) maySerialize(r *request.Request, to route) bool {
 	o := &c.order
 	switch {
-	case r.Tracker != nil: // such a client recognizes its own writes by their log entries
-		return false
 	case r.AtLeader, c.blocked != nil, slices.ContainsFunc(r.Commands, differsInJob):
 		return false
 	case to.scope == allPartitions:
@@ -193,7 +191,7 @@ func (c *ConnBackend) jobsTakeAnything() bool {
 // must wait for the pending requests, and send the message itself.
 func (c *ConnBackend) SerializesMessage() bool {
 	c.forgetOldPipeline()
-	c.reads.interrupt() // otherwise each read between two messages would wait for its own barrier
+	c.InterruptReads()
 	s := &c.order.serial
 	if c.pending > 0 && s.shape != message {
 		s.begin(1) // so that the result is the same if the caller has to wait

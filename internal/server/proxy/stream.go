@@ -114,6 +114,7 @@ func (p *partitionRequest) chooseJobOrDirect() {
 	if amongJobs && p.key.session == nil {
 		p.req.OpFlags = p.req.OpFlags&^wire.CommandReads | wire.CommandJob
 		p.req.Flags &^= wire.FlagConsistency
+		f.expectNoScript()
 	}
 }
 

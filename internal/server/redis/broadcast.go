@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -119,10 +120,21 @@ func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
 	args := request.CloneArgs(cmd.args)
 	user := s.conn.Login.User
 	toAll := s.reachesOthers(cmd.spec)
-	return s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+	lookup := s.service.lookupKey(cmd.spec, args)
+	overlaps := s.repeatsScriptLookup(lookup)
+	pending := s.conn.InBackground(func(ctx context.Context, w *resp.Writer) error {
 		s.service.Broadcast(ctx, w, user, cmd.spec, args, toAll)
+		foundAll := lookup != "" && request.ErrorCode(w.Buf) == "" && !bytes.Contains(w.Buf, []byte(":0"))
+		if foundAll {
+			s.service.lookups.add(lookup, s.shared.NowMs())
+		}
 		return nil
-	}, nil)
+	})
+	s.enqueue(pending, cmd.spec)
+	if !overlaps {
+		s.stopUntil(pending, nil)
+	}
+	return pending
 }
 
 // Broadcast executes a broadcastCommand in this process, or in all. The caller has checked the user's right to it.

@@ -90,7 +90,7 @@ func (s infoView) countInCluster(ctx context.Context) []wire.DatabaseCount {
 	}
 	ctx, cancel := context.WithTimeout(ctx, infoCountTimeout)
 	defer cancel()
-	counts, err := s.Cluster.CountByDatabase(ctx)
+	counts, err := s.Cluster.CountByDatabase(ctx, wire.Local)
 	if err != nil {
 		return nil
 	}

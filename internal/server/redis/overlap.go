@@ -10,7 +10,7 @@ import (
 // commands that applications send between their reads and writes do not wait.
 
 // mayOverlap reports whether the handler of a command may run while earlier requests are pending.
-func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
+func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 	t := &s.transaction
 	queue := &s.conn.Queue
 	switch {
@@ -21,16 +21,17 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
 		return false
-	case isImmediate(spec): // a client with a cache gets the invalidations of a flush before its next reply
-		return s.tracker == nil && queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
+	case isImmediate(spec):
+		return queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
 	case spec.Has(command.Publishes):
 		return s.serializesMessage()
+	case proxy.ReadsWholeCluster(spec):
+		return s.conn.UsesProxy()
 	case !t.open:
-		return spec.Tag == command.TagMulti
+		return spec.Tag == command.TagMulti || s.repeatsScriptLookup(s.service.lookupKey(spec, args))
 	}
-	// The proxy keeps the order of a transaction, if it executes all of it. But its messages could overtake the bus.
-	return spec.Tag == command.TagExec && s.awaitingBus == 0 &&
-		!t.broken && len(t.queue) > 0 && t.keyless+len(t.watched) == 0
+	// The proxy keeps the order of a transaction. But its messages could overtake the bus.
+	return spec.Tag == command.TagExec && s.awaitingBus == 0 && len(t.watched) == 0 && !t.affectsConnection(s.Database)
 }
 
 // onlyAwaitsBus reports whether all commands have taken effect, except those that the bus keeps in order.
@@ -46,14 +47,16 @@ func (s *frontEnd) onlyAwaitsBus() bool {
 // serializesMessage reports whether a PUBLISH goes to the proxy, which keeps it behind the connection's writes.
 func (s *frontEnd) serializesMessage() bool {
 	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
-	return ok && s.conn.UsesProxy() && s.tracker == nil && forwarder.SerializesMessage()
+	return ok && s.conn.UsesProxy() && forwarder.SerializesMessage()
 }
 
 // isImmediate reports whether the handler of a command replies immediately, and neither depends on the requests
 // before it nor affects them. Examples are PING, SELECT and CLIENT SETNAME.
 func isImmediate(spec *command.Spec) bool {
 	aboutConnection := spec.Role == command.RoleFrontEnd && spec.Scope == command.ScopeConnection
-	needsNoData := aboutConnection || spec.Role == command.RoleAnywhere || spec.Tag == command.TagDiscard
+	aboutNextCommands := spec.Tag == command.TagClientReply || spec.Tag == command.TagClientCaching
+	needsNoData := aboutConnection || aboutNextCommands || spec.Role == command.RoleAnywhere ||
+		spec.Tag == command.TagDiscard
 	waits := spec.Flags&command.FlagBlocking != 0 || spec.Has(command.Subscribes)
 	return needsNoData && !waits && spec.Access == command.AccessRead
 }
@@ -71,6 +74,7 @@ func (s *frontEnd) serveAhead(cmd call) {
 		s.conn.RequestReusable = false // the handler may change the settings that a Request has
 		s.service.handlers[cmd.spec.ID](s, cmd)
 		s.out = out
+		w.Muted = s.conn.Muted // CLIENT REPLY ON has a reply
 	}
 	s.conn.MarkDone(w)
 }

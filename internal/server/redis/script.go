@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
@@ -53,6 +54,7 @@ func flushScripts(s *Service, w *resp.Writer, args [][]byte) {
 		return
 	}
 	s.Scripts.Flush()
+	s.lookups.flushes.Add(1)
 	w.OK()
 }
 
@@ -144,10 +146,14 @@ const findTimeout = time.Second
 // The node may have missed a SCRIPT LOAD, for example during a short network cut. NOSCRIPT would be wrong
 // then, so it first catches up. Only a node that has lost the meta group for a while goes on without
 // that, because clients need NOSCRIPT to fall back on EVAL.
-func (s *Service) FindScript(ctx context.Context, digest []byte) (source []byte, found bool, err error) {
-	if source, found = s.ownScript(digest); found || !s.HasProxy() {
+//
+// An unsuccessful search is valid for all requests that had arrived before it began, so a pipeline shares it.
+func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) (source []byte, found bool, err error) {
+	key := script.Digest(string(digest)) // the argument may have any length
+	if source, found = s.ownScript(digest); found || !s.HasProxy() || s.lookups.timeOf(key) > arrived {
 		return source, found, nil
 	}
+	began := s.NowMs()
 	syncing, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	err = s.Local.Scripts.Sync(syncing)
@@ -157,6 +163,9 @@ func (s *Service) FindScript(ctx context.Context, digest []byte) (source []byte,
 		}
 	}
 	source, found = s.searchScript(ctx, digest)
+	if !found {
+		s.lookups.add(key, began)
+	}
 	return source, found, nil
 }
 

@@ -23,6 +23,7 @@ type Service struct {
 	answers    []answer
 	broadcasts map[string]*broadcastCommand
 	routers    routerRegistry
+	lookups    scriptLookups
 	Hooks      commandHooks
 	hotKeys    hotkeys.Profiler
 

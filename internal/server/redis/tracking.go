@@ -68,12 +68,16 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
 	s.tracked = tracker.Begin()
-	if spec.Flags&command.FlagWrite != 0 && (spec.Has(command.AboutAllKeys) || spec.Tag == command.TagSwapDB) {
+	flushes := spec.Flags&command.FlagWrite != 0 && (spec.Has(command.AboutAllKeys) || spec.Tag == command.TagSwapDB)
+	if flushes {
 		s.tracked.UsedUnknown()
 	}
 	start := len(s.out.Buf)
 	alone := !s.hasPending()
 	s.serveNow(spec, args)
+	if flushes && s.hasPending() && !s.conn.Postponed { // a later request would delay the invalidations
+		s.stopUntil(s.conn.Queue.Tail, nil)
+	}
 	if !s.conn.Postponed && !s.transaction.open && spec.Tag != command.TagClientCaching {
 		tracker.ForgetChoice()
 	}

@@ -27,9 +27,10 @@ type transaction struct {
 	database int  // of the connection at MULTI. It has that one again if nothing is executed
 	bytes    int  // memory of the queued commands and of the watched keys
 
-	queue   []request.Command
-	buffers *transactionBuffers
-	keyless int // number of commands in the queue that need no data
+	queue    []request.Command
+	buffers  *transactionBuffers
+	keyless  int  // number of commands in the queue that need no data
+	stateful bool // one of them reads or changes the state of the connection or the server, other than the database
 
 	watched []request.Check
 	// watchedBy has the partitions at the time of the first WATCH.
@@ -70,6 +71,12 @@ func memoryOf(args [][]byte) (size int) {
 		size += len(arg) + argOverhead
 	}
 	return size
+}
+
+// affectsConnection reports whether the commands after EXEC must wait for its reply, because they depend on
+// whether it is executed. database is the one that its last SELECT has chosen.
+func (t *transaction) affectsConnection(database int) bool {
+	return t.stateful || database != t.database
 }
 
 // reset ends the transaction. The watched keys are forgotten with it.
@@ -146,6 +153,8 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	}
 	t.bytes += size
 	t.keyless += boolToInt(spec.Role != command.RoleOnData)
+	isStateless := spec.Role == command.RoleOnData || (spec.Role == command.RoleAnywhere && isImmediate(spec))
+	t.stateful = t.stateful || !isStateless
 	t.enqueue(spec, args)
 	return nil
 }
@@ -207,7 +216,7 @@ func handleExec(s *frontEnd, cmd call) {
 		return
 	case t.broken:
 		s.dropTransaction()
-		s.out.Error(errExecAbort)
+		s.replyInOrder(cmd.spec, func(int) { s.out.Error(errExecAbort) })
 		return
 	case t.lost || watchedKeysMoved(s):
 		s.dropTransaction()
@@ -239,20 +248,31 @@ func handleExec(s *frontEnd, cmd call) {
 	}
 
 	var finish func(start int)
+	t.stateful = t.affectsConnection(s.Database)
 	if here != nil || len(t.watched) > 0 {
 		ended := new(*t)
 		finish = func(start int) { finishExec(s, ended, here, start) }
 	}
 	if len(r.Commands)+len(r.Checks) == 0 {
-		start := len(s.out.Buf)
-		s.out.Array(0)
 		t.reset()
-		if finish != nil {
-			finish(start)
-		}
+		s.replyInOrder(cmd.spec, func(start int) {
+			s.out.Array(0)
+			if finish != nil {
+				finish(start)
+			}
+		})
 		return
 	}
 	submitExec(s, cmd.spec, cmd.args, finish)
+}
+
+// replyInOrder calls write as soon as the earlier replies are in the output. start is the length of the output.
+func (s *frontEnd) replyInOrder(spec *command.Spec, write func(start int)) {
+	if s.hasPending() {
+		s.enqueueDone(spec, nil, write)
+	} else {
+		write(len(s.out.Buf))
+	}
 }
 
 // submitExec executes the admitted Request of the transaction, and ends the transaction.
@@ -264,7 +284,7 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 	case s.conn.Postponed: // EXEC is repeated
 		s.transaction = queued
 		return
-	case s.hasPending() && queued.keyless > 0:
+	case s.hasPending() && queued.stateful:
 		s.conn.Barrier = true // until finishExec, which executes the other commands
 	case s.hasPending() && s.conn.Backend != s.conn.Proxy:
 		s.stopUntil(s.conn.Queue.Tail, nil)

@@ -20,7 +20,11 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	if here == nil {
 		return
 	}
-	s.conn.Barrier = false
+	if t.stateful {
+		s.conn.Barrier = false
+	} else {
+		defer s.selectDatabase(s.Database) // later commands may have selected another one
+	}
 	replies, executed := request.Elements(bytes.Clone(reply), -1)
 	if !executed {
 		s.selectDatabase(t.database)
@@ -48,6 +52,7 @@ type execReply struct {
 func (e *execReply) proceed(start int) {
 	s := e.s
 	for e.next < len(e.queue) {
+		last := s.conn.Queue.Tail
 		if e.here[e.next] {
 			e.execute(e.queue[e.next])
 		} else if len(e.fromBackend) > 0 {
@@ -55,7 +60,7 @@ func (e *execReply) proceed(start int) {
 			e.fromBackend = e.fromBackend[1:]
 		}
 		e.next++
-		if s.hasPending() { // such an EXEC has waited for all earlier replies, so this one is the command's
+		if s.conn.Queue.Tail != last {
 			e.await(s.conn.Queue.Tail, start)
 			return
 		}
@@ -97,10 +102,11 @@ func (e *execReply) execute(c request.Command) {
 	start := len(s.out.Buf)
 	s.conn.Login.Audit(c.Spec, c.Args)
 	s.conn.RequestReusable = false // the handler may change the settings that a Request has
+	last := s.conn.Queue.Tail
 	s.withinExec = true
 	s.service.handlers[c.Spec.ID](s, call{c.Spec, c.Args})
 	s.withinExec = false
-	if !s.hasPending() { // otherwise it is counted with its reply
+	if s.conn.Queue.Tail == last { // otherwise it is counted with its reply
 		counts := &s.conn.Meter.Counts.Commands[c.Spec.ID]
 		failed := request.CountError(s.out.Buf[start:]) > 0
 		counts.Observe(0, failed)
