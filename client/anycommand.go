@@ -23,7 +23,7 @@ import (
 //
 // Scripts, and commands whose keys are at fixed places, are like all other calls:
 // they are repeated until the deadline, and take effect once. They accept the options of reads or writes
-// among their arguments.
+// among their arguments. EVAL_RO and its relatives also accept WithConsistency, but always run at a leader.
 //
 // Other commands (INFO, LMPOP, BLPOP) go to any node in Redis's protocol.
 // They are not repeated, so a lost reply causes ErrUnknownOutcome. Give a command that waits a context

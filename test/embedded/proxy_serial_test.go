@@ -117,8 +117,8 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 				}
 				c := dialRESP3(t, addrs[round%len(addrs)])
 				soon(t, "OK", func() string { return c.Words("AUTH ana secret") })
-				if round%3 == 0 { // it gets no invalidations, because it caches nothing
-					c.WantWords("OK", "CLIENT TRACKING ON OPTIN")
+				if round%3 == 0 {
+					c.WantWords("OK", "CLIENT TRACKING ON")
 				}
 				c.SendAll(lines...)
 				time.Sleep(time.Duration(random.IntN(6)) * time.Millisecond)
@@ -126,7 +126,11 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 				partition := random.IntN(min(partitions, 2))
 				transfer := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, partition)
 				_, _ = admin.Admin(t.Context(), transfer) // it may lead already
-				for i, got := range c.ReceiveN(len(lines)) {
+				for i := range lines {
+					got := c.Receive()
+					for strings.HasPrefix(got, ">") { // an invalidation
+						got = c.Receive()
+					}
 					if want := model.Do(lines[i]); got != want {
 						t.Fatalf("the last of %q returned %.200q, want %.200q", lines[:i+1], got, want)
 					}

@@ -78,8 +78,6 @@ var operations = []operation{
 	{name: "`CLIENT TRACKING`, and a pipeline of 20 × (`SET`, `CLIENT CACHING`, a transaction that reads)",
 		steps: append([]string{"CLIENT TRACKING ON OPTIN"},
 			pipelineOf(20, "SET $a 1; CLIENT CACHING YES; MULTI; PTTL $b; GET $b; EXEC")...)},
-	{name: "a pipeline of 20 × (`SET`, `MGET` across partitions with a reply of 40 KB)",
-		steps: pipelineOf(20, "SET $a 1; MGET $a:large $x")},
 	{name: "a pipeline of 20 × (`GET`, `DBSIZE`, `FT.SEARCH`)", steps: pipelineOf(20, "GET $a; DBSIZE; FT.SEARCH idx *")},
 	{name: "one page of `SCAN`", steps: []string{"SCAN 0 COUNT 1"}},
 	{name: "a `SCAN` through all 12 partitions", steps: []string{"SCAN 0 COUNT 1000"}},
@@ -116,7 +114,7 @@ func newZones(m *machines) *zones {
 	for range 20 { // a page of SCAN ends early only if there are keys
 		z.send(resptest.Dial(m.t, z.servers[0]), fmt.Sprintf("MSET $a 1 $b 1 $x 1 $y 1 $a%d 1", time.Now().UnixNano()))
 	}
-	resptest.Dial(m.t, z.servers[0], createIndex, z.keys.Replace("SET $a:large ")+strings.Repeat("x", 40_000))
+	resptest.Dial(m.t, z.servers[0], createIndex)
 	return z
 }
 
@@ -165,11 +163,10 @@ func tripsIn(d time.Duration) int { return int(math.Round(float64(d) / float64(r
 // measure returns the round trips of an operation at a server. The fastest of several runs counts, because the
 // first one may open connections, and others may wait behind background work.
 func (z *zones) measure(server string, steps []string) int {
+	c := resptest.Dial(z.t, server)
+	defer c.Close()
 	fastest := time.Hour
 	for range 5 {
-		c := resptest.Dial(z.t, server)
-		defer c.Close()
-		c.Do("PING")
 		time.Sleep(4 * roundTrip) // the previous run has then released its locks
 		began := time.Now()
 		for _, step := range steps {
@@ -178,6 +175,24 @@ func (z *zones) measure(server string, steps []string) int {
 		fastest = min(fastest, time.Since(began))
 	}
 	return tripsIn(fastest)
+}
+
+// A new connection does not know the size of its replies yet, so the leader rejects its first bundle.
+func TestRoundTrips_OfANewConnectionWithLargeRepliesAreFew(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		z := newZones(m)
+		z.send(resptest.Dial(t, z.servers[0]), "SET $b "+strings.Repeat("b", 40_000))
+		for _, server := range z.servers {
+			for _, commands := range []string{"SET $a 1; GET $b", "SET $a 1; MGET $b $x"} {
+				c := resptest.Dial(t, server)
+				began := time.Now()
+				z.send(c, pipelineOf(25, commands)[0])
+				if got := tripsIn(time.Since(began)); got > 20 {
+					t.Errorf("at %s, 25 × (%s) took %d round trips, want at most 20", server, commands, got)
+				}
+			}
+		}
+	})
 }
 
 // After an intended change, run this test with -update, and review the diff of the page.

@@ -68,16 +68,12 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
 	s.tracked = tracker.Begin()
-	flushes := spec.Flags&command.FlagWrite != 0 && (spec.Has(command.AboutAllKeys) || spec.Tag == command.TagSwapDB)
-	if flushes {
+	if spec.Flags&command.FlagWrite != 0 && (spec.Has(command.AboutAllKeys) || spec.Tag == command.TagSwapDB) {
 		s.tracked.UsedUnknown()
 	}
 	start := len(s.out.Buf)
 	alone := !s.hasPending()
 	s.serveNow(spec, args)
-	if flushes && s.hasPending() && !s.conn.Postponed { // a later request would delay the invalidations
-		s.stopUntil(s.conn.Queue.Tail, nil)
-	}
 	if !s.conn.Postponed && !s.transaction.open && spec.Tag != command.TagClientCaching {
 		tracker.ForgetChoice()
 	}
