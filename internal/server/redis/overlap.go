@@ -19,10 +19,10 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 		// A server changes its subscriptions immediately, so these must not overtake its messages, or the reverse.
 		sameKind := spec.Has(command.Publishes) == noteOf(s.lastOnBus).spec.Has(command.Publishes)
 		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
-	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
+	case s.conn.Backend != s.conn.Proxy, s.conn.Switched, queue.Open >= maxPendingReplies:
 		return false
 	case isImmediate(spec):
-		return queue.Open < maxPendingReplies && queue.QueuedBytes < session.PauseOutput
+		return queue.QueuedBytes < session.PauseOutput
 	case spec.Has(command.Publishes):
 		return s.serializesMessage()
 	case proxy.ReadsWholeCluster(spec):
@@ -37,7 +37,7 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 // onlyAwaitsBus reports whether all commands have taken effect, except those that the bus keeps in order.
 func (s *frontEnd) onlyAwaitsBus() bool {
 	for w := s.lastOnBus.Next; w != nil; w = w.Next {
-		if !w.Done || w.Reply.InOrder {
+		if (!w.Done || w.Reply.InOrder) && !isScriptLookup(noteOf(w).spec) {
 			return false
 		}
 	}

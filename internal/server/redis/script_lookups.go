@@ -23,6 +23,7 @@ type scriptLookups struct {
 const (
 	maxScriptLookups = 4096
 	maxLookupBytes   = 256 << 10 // the digest of a longer command would delay the event loop
+	maxBeforeLookup  = 512       // pending replies; each lookup among them has a goroutine
 	// lookupLifetimeMs limits how long a script is assumed to exist, because it can also be evicted.
 	lookupLifetimeMs = 10_000
 )
@@ -43,10 +44,14 @@ func (l *scriptLookups) timeOf(key string) int64 {
 	return l.times[key]
 }
 
+// isScriptLookup accepts nil.
+func isScriptLookup(spec *command.Spec) bool {
+	return spec != nil && (spec.Tag == command.TagScriptLoad || spec.Tag == command.TagScriptExists)
+}
+
 // lookupKey identifies a SCRIPT LOAD or SCRIPT EXISTS until the next SCRIPT FLUSH. It is empty for other commands.
 func (s *Service) lookupKey(spec *command.Spec, args [][]byte) string {
-	isLookup := spec.Tag == command.TagScriptLoad || spec.Tag == command.TagScriptExists
-	if !isLookup || memoryOf(args) > maxLookupBytes {
+	if !isScriptLookup(spec) || memoryOf(args) > maxLookupBytes {
 		return ""
 	}
 	return script.Digest(fmt.Sprintf("%d %d %s", s.ScriptFlushes()+s.lookups.flushes.Load(), spec.ID, args[2:]))
@@ -56,7 +61,10 @@ func (s *Service) lookupKey(spec *command.Spec, args [][]byte) string {
 // It is still executed, but it neither affects the connection's other requests nor depends on them.
 func (s *frontEnd) repeatsScriptLookup(key string) bool {
 	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
-	if !ok || !s.conn.UsesProxy() || key == "" || s.shared.NowMs()-s.service.lookups.timeOf(key) > lookupLifetimeMs {
+	if !ok || !s.conn.UsesProxy() || key == "" || s.conn.Queue.Open >= maxBeforeLookup {
+		return false
+	}
+	if s.shared.NowMs()-s.service.lookups.timeOf(key) > lookupLifetimeMs {
 		return false
 	}
 	forwarder.InterruptReads()
