@@ -76,7 +76,8 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 		native := inprocess.Open(t, client.Options{Addresses: []string{leader}})
 		for _, level := range [][]any{nil, {client.WithConsistency(client.Linearizable)}} {
 			before := hits()
-			_, err := native.Do(t.Context(), "EVAL_RO", append([]any{"return redis.call('GET', 'k')", 1, "k"}, level...)...)
+			args := append([]any{"return redis.call('GET', 'k')", 1, "k"}, level...)
+			_, err := native.Do(t.Context(), "EVAL_RO", args...)
 			if got := hits() > before; err != nil || got != (level == nil) {
 				t.Errorf("the Go client's EVAL_RO with the options %v used a lease: %v, error: %v", level, got, err)
 			}

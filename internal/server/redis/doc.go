@@ -19,7 +19,7 @@
 // Replies are the same as if the commands had run one after the other. The backend keeps the order of
 // commands on data. A command with a handler is postponed until all earlier ones are answered, because it
 // must see their effects (postpone.go). Behind a proxy, PING, SELECT, MULTI, PUBLISH and the like need not wait
-// (overlap.go, script_lookups.go). A handler that takes long calls async, and the connection executes nothing else until it is
+// (overlap.go). A handler that takes long calls async, and the connection executes nothing else until it is
 // done. It may do so inside EXEC too (transaction_reply.go).
 //
 // A server that is cut off from its cluster closes a connection instead of failing its command (cutoff.go).
