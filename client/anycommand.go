@@ -23,7 +23,7 @@ import (
 //
 // Scripts, and commands whose keys are at fixed places, are like all other calls:
 // they are repeated until the deadline, and take effect once. They accept the options of reads or writes
-// among their arguments.
+// among their arguments. EVAL_RO and its relatives also accept WithConsistency, but always run at a leader.
 //
 // Other commands (INFO, LMPOP, BLPOP) go to any node in Redis's protocol.
 // They are not repeated, so a lost reply causes ErrUnknownOutcome. Give a command that waits a context
@@ -179,8 +179,17 @@ func (c *Client) doNatively(
 		cl.req.OpFlags |= wire.CommandReads
 		allowed = readOptions
 	}
+	isReadOnlyScript := strings.HasSuffix(name, "_ro") && slices.Contains(scriptCommands, name)
+	if isReadOnlyScript { // a script may use the leader's lease only if it has a level, even if that is the default
+		cl.req.Flags |= wire.FlagConsistency
+		cl.req.Consistency = wire.ConsistencyDefault
+		allowed |= optConsistency
+	}
 	if err := cl.apply(opts, allowed); err != nil {
 		return nil, err
+	}
+	if isReadOnlyScript { // only leaders run scripts
+		cl.req.Consistency = min(cl.req.Consistency, wire.Lease)
 	}
 	c.describe(cl, name, words, places)
 	if err := c.do(ctx, cl); err != nil {
