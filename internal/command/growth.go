@@ -43,6 +43,8 @@ func (o Overdraft) Always([][]byte) Overdraft { return o }
 type Estimator struct {
 	// Overdrawn makes Estimate look up keys to compute Growth.Overdraft. Without it, the value may be too low.
 	Overdrawn bool
+	// Compresses says that the tables compress their values, so that even a short APPEND can expand one.
+	Compresses bool
 
 	op        op
 	sizes     Sizes
@@ -64,7 +66,7 @@ func (e *Estimator) Plain(entry []byte) bool {
 	}
 	ops := entry[start:]
 	if ops[0] != opCall {
-		return true
+		return ops[0] != opAppend || !e.Compresses
 	}
 	_, size := binary.Uvarint(ops[2:])
 	name, _, ok := CutBytes(ops[2+max(size, 0):])
@@ -88,13 +90,16 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 	h, ops, err := decodeHeader(entry)
 	o := &e.op
 	measured := false
-	e.sizes = Sizes{MaxValue: h.valueLimit, Pending: pending, data: t}
+	e.sizes = Sizes{MaxValue: h.valueLimit, Pending: pending, data: t, compresses: e.Compresses}
 	for i := uint32(0); i < h.count && err == nil; i++ {
 		if ops, err = o.decode(ops); err != nil {
 			break
 		}
 		g.Adds = g.Adds || o.grows()
 		g.Overdraft = max(g.Overdraft, e.overdraft(h.timestamp))
+		if o.code == opAppend && e.Compresses {
+			e.sizes.noteEdit(o.key)
+		}
 		switch {
 		case o.code == opTime:
 			measured = true
@@ -119,6 +124,8 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 	if measured {
 		g.Least = 0
 	}
+	g.Least += e.sizes.expansion // a script that ran on another node has not measured that
+	g.Computed += e.sizes.expansion
 	clear(o.args) // they are views into the entry, which may be large
 	o.key = nil
 	o.value = nil
@@ -162,9 +169,34 @@ type Sizes struct {
 	spec   *Spec
 	entry  store.Entry
 	ends   map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
+
+	compresses bool            // see Estimator.Compresses
+	expansion  int64           // the bytes that decompressing the edited strings adds
+	expanded   map[string]bool // their keys
 }
 
-// ValueBytes returns the current size of the value at key; 0 if it is absent.
+// noteEdit records that an op edits the string at key, which leaves it without compression.
+func (s *Sizes) noteEdit(key []byte) {
+	s.Visit(key, func(e *store.Entry) {
+		saved := e.Bytes() - e.StoredBytes()
+		if saved == 0 || e.Kind != KindString || s.expanded[string(key)] {
+			return
+		}
+		if s.expanded == nil {
+			s.expanded = map[string]bool{}
+		}
+		s.expanded[string(key)] = true
+		s.expansion += saved
+	})
+}
+
+// StoredBytes returns the memory of the value at key; 0 if it is absent.
+func (s *Sizes) StoredBytes(key []byte) (bytes int64) {
+	s.Visit(key, func(e *store.Entry) { bytes = e.StoredBytes() })
+	return bytes
+}
+
+// ValueBytes returns the current size of the value at key without compression; 0 if it is absent.
 func (s *Sizes) ValueBytes(key []byte) (bytes int64) {
 	s.Visit(key, func(e *store.Entry) { bytes = e.Bytes() })
 	return bytes
@@ -188,6 +220,9 @@ func (s *Sizes) Visit(key []byte, f func(e *store.Entry)) {
 func (s *Sizes) Extend(key []byte, length int64) (least, most int64) {
 	if length > s.MaxValue {
 		return 0, 0
+	}
+	if s.compresses {
+		s.noteEdit(key)
 	}
 	grown := max(length-max(s.ValueBytes(key), s.ends[string(key)]), 0)
 	if grown > smallPut {

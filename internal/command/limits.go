@@ -139,7 +139,7 @@ func (c *Call) MayCopy(e *store.Entry) bool {
 // EachSize calls f with the size of a string, or of each element of a collection, until f returns false.
 func EachSize(e *store.Entry, f func(bytes int) bool) bool {
 	if store.IsBlob(e.Kind) {
-		return f(e.Blob().Len())
+		return f(int(e.Bytes()))
 	}
 	var all store.Collection
 	all.View(e)

@@ -2,7 +2,6 @@ package command
 
 import (
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -133,13 +132,7 @@ func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64)
 	if !s.Find(h, check.Key, e) || Expired(e.ExpireAt, timestamp) {
 		return check.Version == 0, false
 	}
-	expires = e.ExpireAt != 0
-	if !expires && e.Kind == store.KindHash {
-		var fields store.Collection
-		fields.View(e)
-		expires = fields.Expired(math.MaxInt64) > 0
-	}
-	return e.Version == check.Version, expires
+	return e.Version == check.Version, e.ExpireAt != 0 || t.HasExpiringFields(e)
 }
 
 // Touches reports whether an entry may read or change a key for which is returns true. Flushes, swaps,

@@ -125,7 +125,7 @@ func (n *Node) makeParts(boot uint64) {
 	o.Logger = n.logger
 	n.sideloaded = sideload.New()
 	n.set = partition.NewSet(partition.Config{
-		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit).Within(o.Budget),
+		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit).Within(o.Budget).Compressing(o.Compression),
 		Clock: &n.now, Standby: &n.standby,
 		Raft: o.hasPeerAddr(), Founding: o.Partitions, MaxPartitions: maxPartitions,
 		Timeline: n.timeline, Persistent: n.dir != nil, Restarted: n.dir != nil && !n.dir.Created,

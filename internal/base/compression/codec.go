@@ -1,7 +1,7 @@
 package compression
 
 import (
-	"bytes"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/klauspost/compress/s2"
@@ -30,16 +30,24 @@ func New() *Codec {
 }
 
 // EncodeBufferLen returns the size of the buffer that Encode needs for a value of n bytes.
-func EncodeBufferLen(n int) int { return s2.MaxEncodedLen(n) }
+func EncodeBufferLen(n int) int { return binary.MaxVarintLen32 + s2.MaxEncodedLen(n) }
 
-// Encode compresses value into buffer, which must hold EncodeBufferLen(len(value)) bytes. The result depends only on
-// the value and the dictionary.
+// Encode compresses value into buffer, which must hold EncodeBufferLen(len(value)) bytes, and returns the start of
+// buffer. The result depends only on the value and the dictionary:
+//
+//	length of the padding, uvarint │ S2 block │ padding
 func (c *Codec) Encode(buffer, value []byte) []byte {
-	n := len(c.dict.Encode(buffer, value))
-	padding := max((len(value)+MaxRatio-1)/MaxRatio-n, 0) // zeros, with which no encoding begins
-	copy(buffer[padding:], buffer[:n])
-	clear(buffer[:padding])
-	return buffer[:padding+n]
+	block := c.dict.Encode(buffer[binary.MaxVarintLen32:], value)
+	padding := max(len(value)/MaxRatio-len(block), 0)
+	result := binary.AppendUvarint(buffer[:0], uint64(padding))
+	result = append(result, block...)
+	return append(result, make([]byte, padding)...)
+}
+
+// blockOf returns the S2 block in a result of Encode.
+func blockOf(stored []byte) []byte {
+	padding, size := binary.Uvarint(stored)
+	return stored[size : len(stored)-int(padding)]
 }
 
 // Eligible reports whether a value of n bytes is worth an attempt to compress it.
@@ -50,14 +58,14 @@ func SavesEnough(stored, plain int) bool { return stored <= plain-plain/5 }
 
 // DecodedLen returns the plain size of a result of Encode, without decompressing it.
 func DecodedLen(stored []byte) int {
-	n, _ := s2.DecodedLen(bytes.TrimLeft(stored, "\x00"))
+	n, _ := s2.DecodedLen(blockOf(stored))
 	return n
 }
 
 // Decode decompresses a result of Encode into buffer, which must hold DecodedLen(stored) bytes. Compressed values
 // never leave the process, so invalid input means that memory is corrupt, and Decode panics.
 func (c *Codec) Decode(buffer, stored []byte) {
-	if _, err := c.dict.Decode(buffer, bytes.TrimLeft(stored, "\x00")); err != nil {
+	if _, err := c.dict.Decode(buffer, blockOf(stored)); err != nil {
 		panic(fmt.Sprint("compression: a value in memory is corrupt: ", err))
 	}
 }

@@ -158,7 +158,11 @@ func biggestTable(l layout, r *memscan.Report, now time.Time) string {
 
 func residentTable(l layout, nodes []memscan.Node) string {
 	var rows [][]cell
+	notes := l.style.dim("  data: all replicas on the node; retained: snapshots, deleted values, free space") + "\n"
 	for _, n := range nodes {
+		if n.PlainBytes > n.UsedBytes {
+			notes += fmt.Sprintf("  %s compresses %s of data to %s\n", n.Name, byteSize(n.PlainBytes), byteSize(n.UsedBytes))
+		}
 		limit := "none"
 		if n.LimitBytes > 0 {
 			limit = byteSize(n.LimitBytes)
@@ -170,5 +174,5 @@ func residentTable(l layout, nodes []memscan.Node) string {
 	return l.table([]column{
 		flexible("node", 8), {head: "limit"}, {head: "data"}, {head: "indexes"}, {head: "retained"},
 		{head: "clients"}, {head: "runtime"},
-	}, rows) + l.style.dim("  data: all replicas on the node; retained: snapshots, deleted values, free space") + "\n"
+	}, rows) + notes
 }

@@ -70,14 +70,16 @@ func doMemoryUsage(c *command.Call) {
 	typ := c.Table().TypeOf(e.Kind)
 	large := e.Large()
 	if typ.ElementBytes == nil {
-		c.W.Int(size + e.Bytes())
+		c.W.Int(size + e.StoredBytes())
 		return
 	}
+	storedShare := float64(max(e.StoredBytes(), 1)) / float64(max(e.Bytes(), 1)) // 1 without compression
 	all := c.Open(key, typ.Kind)
+	elements := sampledBytes(c, all, typ, large, samples)
 	if side := all.Side(); side != nil { // groups and pending entries
-		size += sampledBytes(c, side, typ, large, samples)
+		elements += sampledBytes(c, side, typ, large, samples)
 	}
-	c.W.Int(size + sampledBytes(c, all, typ, large, samples))
+	c.W.Int(size + int64(float64(elements)*storedShare))
 }
 
 // sampledBytes estimates the size of all elements from the first ones; samples 0: from all.

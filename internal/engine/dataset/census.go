@@ -53,7 +53,7 @@ func (d *Dataset) KeySizes() ([]request.KeySizes, error) {
 		if !found {
 			all = slices.Insert(all, i, request.KeySizes{Database: db, Kind: entry.Kind})
 		}
-		size := len(entry.Value)
+		size := int(entry.Bytes())
 		if !store.IsBlob(entry.Kind) {
 			collection.View(entry)
 			size = collection.Len()

@@ -94,8 +94,11 @@ func (s *partitionSource) fetch(k *usedKey, key []byte) error {
 	}
 	k.version = s.pipeline.numbered(number).index.Load()
 	k.large = e.Large()
-	s.ws.memory.noteValue(e.Blob().Len())
-	return s.ws.charge(len(e.Value)) // pipeline.grown counts the pages of a long string
+	s.ws.memory.noteValue(valueLen(e))
+	if e.Large() || e.Overlaid() { // pipeline.grown counts their nodes and pages
+		return nil
+	}
+	return s.ws.charge(int(e.StoredBytes()))
 }
 
 // awaitUnlocked waits while a transaction across partitions (package txn) has locked a key that the job is about

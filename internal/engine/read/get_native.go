@@ -40,6 +40,9 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 		out.Err = errWrongType
 		return nil
 	}
+	if wantsValue {
+		e.Load()
+	}
 	if size := int64(len(e.Value)); wantsValue && size > r.MaxReply(size) {
 		out.Err = request.ErrFrameSize
 		return nil
@@ -53,7 +56,7 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 	}
 	out.Head.Version = e.Version
 	if op.Flags&wire.GetMeta != 0 {
-		meta := wire.EntryMeta{RemainingMs: -1, ExpireAt: uint64(e.ExpireAt), ValueLen: uint64(len(e.Value))}
+		meta := wire.EntryMeta{RemainingMs: -1, ExpireAt: uint64(e.ExpireAt), ValueLen: uint64(e.Bytes())}
 		if e.ExpireAt > 0 {
 			meta.RemainingMs = e.ExpireAt - x.now
 		}
@@ -159,7 +162,9 @@ func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dat
 		return wire.AppendItem(dst, wire.NotFound, 0, nil)
 	case e.Kind != command.KindString:
 		return wire.AppendItem(dst, wire.WrongType, 0, nil)
-	case len(dst)+head+len(e.Value) > end:
+	}
+	e.Load()
+	if len(dst)+head+len(e.Value) > end {
 		return nil
 	}
 	return wire.AppendItem(dst, wire.OK, x.service.Versions.VersionOffset().Version(e.Version), e.Value)

@@ -45,7 +45,9 @@ type Reservation struct {
 
 // NewAdmission returns the Admission of a partition whose entries have these commands.
 func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission {
-	return &Admission{limiter: l, group: group, commands: commands, estimator: command.NewEstimator(commands)}
+	estimator := command.NewEstimator(commands)
+	estimator.Compresses = l.Usage.Compresses()
+	return &Admission{limiter: l, group: group, commands: commands, estimator: estimator}
 }
 
 // NeedsEstimate reports whether a write to standalone partitions must pass Estimate and Limiter.Admit. A single short

@@ -118,7 +118,7 @@ func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 	tableBytes := table.Stats().Data
 	var copied, all int64
 	add := func(e *store.Entry) {
-		bytes := int64(len(e.Key)+entryOverhead) + e.Bytes()
+		bytes := int64(len(e.Key)+entryOverhead) + e.StoredBytes()
 		all += bytes
 		if moves(e.Key) {
 			copied += bytes

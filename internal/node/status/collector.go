@@ -67,12 +67,13 @@ func (c *Collector) Stats() stats.Facts {
 		Memory: stats.Memory{
 			UsedBytes: limiter.Usage.Data(), LimitBytes: limiter.Usage.Limit(), RefusedWrites: limiter.Refused.Load(),
 			AllocatedBytes: limiter.Usage.Used(), TableBytes: limiter.Usage.Resident(),
-			IndexBytes: limiter.Usage.IndexBytes(),
+			IndexBytes: limiter.Usage.IndexBytes(), Decompressions: limiter.Usage.Decompressions(),
 		},
 		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // not null in JSON
 		Snapshot: c.Snapshots.Status(),
 		Cluster:  c.clusterStats(),
 	}
+	f.Memory.PlainBytes = f.Memory.UsedBytes
 	node := &f.Node
 	node.Partitions = len(c.Partitions.Present())
 	node.Expired = c.Sweeper.Expired.Load()
@@ -87,7 +88,7 @@ func (c *Collector) Stats() stats.Facts {
 		return f // recovery is still using the tables and the log
 	}
 	f.RefusesWrites = c.refusesWrites()
-	c.addPartitions(node)
+	c.addPartitions(node, &f.Memory)
 	f.ChangeLog = c.ChangeLog.Stats()
 	node.Unusable = unusable(f.ChangeLog, c.archive(), replay)
 	if c.Log != nil {
@@ -98,10 +99,11 @@ func (c *Collector) Stats() stats.Facts {
 }
 
 // addPartitions adds the sums over all partitions.
-func (c *Collector) addPartitions(s *stats.Node) {
+func (c *Collector) addPartitions(s *stats.Node, memory *stats.Memory) {
 	s.Types = map[string]int64{}
 	for _, p := range c.Partitions.Present() {
 		table := p.Table.Stats()
+		memory.PlainBytes += table.Saved
 		hidden := len(p.WithDefinitions())
 		table.Kinds[command.KindString] -= hidden
 		s.Keys += int64(table.Entries - table.Staging - hidden)

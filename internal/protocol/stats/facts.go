@@ -79,9 +79,11 @@ type Archive struct {
 
 // Memory is the memory usage of the data.
 type Memory struct {
-	UsedBytes     int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by data."`
-	LimitBytes    int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data: memory-limit, or less if the memory budget has no room for it; 0: no limit."`
-	RefusedWrites uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Writes refused because of the memory limit."`
+	UsedBytes      int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by data."`
+	LimitBytes     int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data: memory-limit, or less if the memory budget has no room for it; 0: no limit."`
+	RefusedWrites  uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Writes refused because of the memory limit."`
+	PlainBytes     int64  `json:"plain_bytes" metric:"memory_plain_bytes" help:"Memory that the data would use without compression."`
+	Decompressions int64  `json:"decompressions_total" metric:"memory_decompressions_total" help:"Values and elements decompressed."`
 
 	// The node's input for Resident: see store.Memory.
 	AllocatedBytes int64 `json:"-"`

@@ -12,17 +12,27 @@ type Blob struct {
 	sharers []*overlay
 }
 
-// Blob returns the value of an entry whose kind is a blob, for reading.
-func (e *Entry) Blob() Blob { return Blob{bytes: e.Value, overlay: e.overlay} }
+// Blob returns the value of an entry whose kind is a blob, for reading. Each call decompresses a compressed
+// value, so use Bytes if the length is enough.
+func (e *Entry) Blob() Blob { return Blob{bytes: e.plain(), overlay: e.overlay} }
 
 // Long reports whether the value is a blob that Pin, PutShared and Undo share instead of copying it.
 func (e *Entry) Long() bool { return len(e.Value) > longBlob }
 
-// Load makes Value valid for an entry of Pin or PutShared, which lacks it if the value is Long. That may
-// copy the value, so prefer Blob. Load returns false if the memory was refused. No stripe may be locked,
-// except those of the copy.
-func (e *Entry) Load() bool {
-	if e.overlay == nil {
+// Overlaid reports whether the entry is a copy of a Long value, from Pin or PutShared.
+func (e *Entry) Overlaid() bool { return e.overlay != nil }
+
+// Load makes Value valid. An entry lacks it in two cases:
+//
+//   - The value is compressed. Load decompresses it, and the result is valid as long as the entry.
+//   - The entry is from Pin or PutShared, and the value is Long. Load may copy the value, so prefer Blob. It returns
+//     false if the memory was refused. No stripe may be locked, except those of the copy.
+func (e *Entry) Load() bool { return (e.overlay == nil && e.coder == nil) || e.load() }
+
+func (e *Entry) load() bool {
+	if e.coder != nil {
+		e.Value = e.plain()
+		e.coder = nil
 		return true
 	}
 	e.Value = e.overlay.read(0, e.overlay.length)

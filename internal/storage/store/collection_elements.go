@@ -124,7 +124,7 @@ func (c *Collection) Get(key []byte) (e Element, ok bool) {
 	if !o.main.find(&x, &o.p, false) {
 		return Element{}, false
 	}
-	return read(o.kind, o.main.elem(&o.p)), true
+	return read(o.kind, o.plain(o.main.elem(&o.p))), true
 }
 
 // SetReader looks up many members in a set that does not change meanwhile. It remembers the last leaf.
@@ -192,9 +192,10 @@ func (c *Collection) add(key, e []byte) (created bool) {
 		if c.members.root != 0 {
 			c.removeTime(key, expiryOf(c.main.elem(&c.p)))
 		}
-		c.main.replace(&c.p, e, uint8(x.key))
+		c.uncount()
+		c.main.replace(&c.p, c.stored(e), uint8(x.key))
 	} else {
-		c.main.insert(&c.p, e, uint8(x.key))
+		c.main.insert(&c.p, c.stored(e), uint8(x.key))
 	}
 	c.addToIndex(e)
 	return !ok
@@ -221,6 +222,7 @@ func (c *Collection) Delete(key []byte) bool {
 	if o.members.root != 0 {
 		o.removeTime(key, expiryOf(o.main.elem(&o.p)))
 	}
+	o.uncount()
 	o.main.remove(&o.p)
 	return true
 }
@@ -237,7 +239,7 @@ func (c *Collection) Insert(i int, value []byte) {
 	}
 	c.take()
 	c.main.seek(i, &c.p)
-	c.main.insert(&c.p, e, 0)
+	c.main.insert(&c.p, c.stored(e), 0)
 }
 
 // Replace replaces the element of a list at place i.
@@ -255,11 +257,12 @@ func (c *Collection) Replace(i int, value []byte) {
 	}
 	c.take()
 	c.main.seek(i, &c.p)
-	c.main.replace(&c.p, e, 0)
+	c.uncount()
+	c.main.replace(&c.p, c.stored(e), 0)
 }
 
 // Cut removes the elements at the places from … to-1. In a large list or stream, it reads one cache
-// line for each leaf of them.
+// line for each leaf of them, or for each element if some are compressed.
 func (c *Collection) Cut(from, to int) {
 	first, _ := c.places()
 	c = c.owner()
@@ -271,6 +274,9 @@ func (c *Collection) Cut(from, to int) {
 	case !c.large:
 		c.splice(from, to)
 		return
+	}
+	for i := from; i < to && c.saved != 0; i++ {
+		c.saved -= int64(c.savedBy(c.storedAt(i, &c.walk)))
 	}
 	c.take()
 	if c.kind == KindSorted {

@@ -61,7 +61,7 @@ func kindOfName(name string) uint8 {
 }
 
 func newCollectionModel(t *testing.T, seed uint64) *collectionModel {
-	m := &collectionModel{T: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: NewMemory(0), want: map[string]*plain{}}
+	m := &collectionModel{T: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: memoryWith(seed%2 == 1), want: map[string]*plain{}}
 	m.table = New(Options{Memory: m.mem, Stripes: 2})
 	m.span = 30 + m.rng.IntN(1500)
 	return m
@@ -165,6 +165,9 @@ func (m *collectionModel) value() []byte {
 	}
 	if m.rng.IntN(2000) == 0 {
 		n = 100_000
+	}
+	if m.mem.Compresses() && m.rng.IntN(4) == 0 {
+		return []byte(compressedMark[:m.rng.IntN(3)] + strings.Repeat("text", m.rng.IntN(60)))
 	}
 	return bytes.Repeat([]byte{byte('a' + m.rng.IntN(26))}, n)
 }

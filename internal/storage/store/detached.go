@@ -65,7 +65,7 @@ func (v *DetachedValue) entry(e *Entry) bool {
 	return s.Find(h, nil, e)
 }
 
-// MaxBytes returns an upper bound of the value's size in a file: its size in memory.
+// MaxBytes returns an upper bound of the value's size in a file: its size in memory without compression.
 func (v *DetachedValue) MaxBytes() int64 {
 	var e Entry
 	v.entry(&e)

@@ -39,6 +39,11 @@ func (c *Collection) mayExpire() bool {
 	return c.kind == KindHash && (c.stripe == nil || c.stripe.table.fields.used.Load())
 }
 
+// HasExpiringFields reports whether an entry of t is a hash with a field that has an expiry time.
+func (t *Table) HasExpiringFields(e *Entry) bool {
+	return t.fields.used.Load() && e.firstFieldExpiry() != 0
+}
+
 // Expired returns how many fields of a hash have expired. Other elements do not expire.
 func (c *Collection) Expired(now int64) (n int) {
 	if !c.mayExpire() {

@@ -117,7 +117,7 @@ func (e *Entry) firstFieldExpiry() (at int64) {
 		return 0
 	}
 	if !e.Large() {
-		fields := packed(e.Value)
+		fields := packed(e.plain())
 		for i := range fields.len() {
 			at = earlier(at, expiryOf(fields.elem(i)))
 		}

@@ -148,7 +148,7 @@ func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 
 	main := filler{tree: &c.main}
 	for _, p := range mainOrder {
-		main.add(c.encode(at(p.i)), p.key)
+		main.add(c.stored(c.encode(at(p.i))), p.key)
 	}
 	main.end()
 

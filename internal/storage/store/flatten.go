@@ -78,7 +78,7 @@ func (c *Collection) appendPart(b []byte) error {
 		if hasPredecessor && o.compare(c.main.nodes.node(c.p.leaf).elem(o, c.p.pos-1), &x) >= 0 {
 			return errPart
 		}
-		c.main.insert(&c.p, e, uint8(x.key))
+		c.main.insert(&c.p, c.stored(e), uint8(x.key))
 		c.addToIndex(e)
 	}
 	return nil

@@ -2,20 +2,25 @@ package store
 
 // roots is the value of an entry whose collection has trees:
 //
-//	bytes u64 │ root u32 │ elements u32 │ root of members u32, if there can be any │ number of another heap u16
+//	bytes u64 │ root u32 │ elements u32 │ [root of members u32] │ [saved i64] │ [number of another heap u16]
 type roots struct {
 	bytes                int64 // of the nodes of both trees
+	saved                int64 // the bytes by which compression has shortened the elements
 	main, count, members uint32
 	far                  uint16 // see farHeap
 }
 
 const (
-	rootsSize = 22
+	rootsSize = 30
 	rootsAt   = 8 // after bytes
+	savedAt   = 20
 )
 
 func readRoots(v []byte) (r roots) {
 	r.bytes = int64(le.Uint64(v))
+	if len(v) >= savedAt+8 {
+		r.saved = int64(le.Uint64(v[savedAt:]))
+	}
 	v = v[rootsAt:]
 	r.main = le.Uint32(v)
 	r.count = le.Uint32(v[4:])
@@ -32,8 +37,11 @@ func (r *roots) append(dst []byte, kind uint8) []byte {
 	dst = le.AppendUint64(dst, uint64(r.bytes))
 	dst = le.AppendUint32(dst, r.main)
 	dst = le.AppendUint32(dst, r.count)
-	if kind == KindSorted || r.members != 0 {
+	if kind == KindSorted || r.members != 0 || r.saved != 0 {
 		dst = le.AppendUint32(dst, r.members)
+	}
+	if r.saved != 0 {
+		dst = le.AppendUint64(dst, uint64(r.saved))
 	}
 	if r.far != 0 {
 		dst = le.AppendUint16(dst, r.far)
@@ -80,12 +88,12 @@ func (c *Collection) insertNew(e []byte) {
 	o := c.main.order
 	if o == byPlace {
 		c.main.seek(int(c.main.count), &c.p)
-		c.main.insert(&c.p, e, 0)
+		c.main.insert(&c.p, c.stored(e), 0)
 		return
 	}
 	x := target{o.numberOf(e), o.keyOf(e)}
 	c.main.find(&x, &c.p, true)
-	c.main.insert(&c.p, e, uint8(x.key))
+	c.main.insert(&c.p, c.stored(e), uint8(x.key))
 	c.addToIndex(e)
 }
 
@@ -98,7 +106,8 @@ func (c *Collection) pack() {
 	size := 0
 	var w walk
 	for i := range n {
-		size += len(c.raw(i, &w))
+		e := c.storedAt(i, &w)
+		size += len(e) + c.savedBy(e)
 	}
 	if packedSize(n, size) > packedMost/2 {
 		return

@@ -67,7 +67,7 @@ func (m *Mirror) Scan() (more bool) {
 	bytes := 0
 	visit := func(e *Entry) {
 		switch {
-		case len(e.Value) > mirrorAtOnce:
+		case len(e.stored()) > mirrorAtOnce:
 			m.tracker.note(m.from.Hash(e.Key), e.Key, block{})
 		case m.tracker.Wanted(e.Key):
 			bytes += m.put(e.Key, e)
@@ -129,7 +129,7 @@ func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
 		return len(key)
 	}
 	s.PutCopy(h, key, e, Meta{Version: e.Version, ExpireAt: e.ExpireAt})
-	return len(key) + len(e.Value)
+	return len(key) + len(e.stored())
 }
 
 // Complete copies the pending keys and ends the mirror, which is Scanned and not Broken. It calls

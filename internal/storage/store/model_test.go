@@ -362,6 +362,7 @@ func (m *tableModel) viewClose(t *rapid.T) {
 
 func (m *tableModel) same(t *rapid.T, e *Entry, in map[string]modelEntry) {
 	want, ok := in[string(e.Key)]
+	e.Load()
 	got := modelEntry{string(e.Value), Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}}
 	if !ok || got != want {
 		t.Fatalf("key %q: value of %d bytes, %+v; want (%v) %d bytes, %+v", e.Key, len(got.value), got.Meta, ok, len(want.value), want.Meta)
@@ -398,7 +399,7 @@ func (m *tableModel) checkAll(t *rapid.T) {
 func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		o := Options{
-			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: NewMemory(0),
+			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: memoryWith(rapid.Bool().Draw(t, "compression")),
 			SizeHint: rapid.SampledFrom([]int{0, 0, 1000}).Draw(t, "hint"),
 			lastView: rapid.SampledFrom([]uint32{0, maxView - 2}).Draw(t, "views"),
 			shape:    rapid.SampledFrom([]shape{tiny(), {ranges: 1, stash: 1, walk: 1}, {ranges: 7, stash: 2, walk: 5}}).Draw(t, "shape"),

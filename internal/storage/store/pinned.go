@@ -24,9 +24,12 @@ func (s *Stripe) Pin(e *Entry, admit func(bytes int) bool) *Pinned {
 
 // PinCollection is Stripe.Pin for a caller that does not know the stripe. It would copy a blob.
 func PinCollection(e *Entry) *Pinned {
-	p := &Pinned{Entry: *e, Copied: len(e.Key) + len(e.Value)}
+	p := &Pinned{Entry: *e, Copied: len(e.Key) + len(e.stored())}
 	p.Key = bytes.Clone(e.Key)
-	p.Value = bytes.Clone(e.Value)
+	p.Value = bytes.Clone(e.stored())[:len(e.Value)]
+	if e.coder != nil {
+		p.coder = &e.coder.mem.heapCoder
+	}
 	if p.Large() {
 		r := readRoots(p.Value)
 		r.each(p.nodes.retain)

@@ -27,6 +27,8 @@ type shard struct {
 	heap
 	nodes *nodeHeap // of large collections; the stripes of a table share it
 	far   []farHeap // of other tables
+	// coder is that of the stripe. A table without compression borrows one when PutCopy gives it a compressed value.
+	coder *coder
 
 	removed uint64 // see Stripe.HighestRemoved
 	undo    *Undo  // records changes of trees; nil: none
@@ -53,6 +55,8 @@ type shard struct {
 	shrunk          bool   // entries were deleted: segments may be worth merging
 	moves           uint32 // changes when entries may have moved, while the stripe is locked; see Collection.touch
 	found           block  // of the last collection that Find has returned; see Collection.inPlace
+
+	edited editedStrings
 
 	tallies   [prefixes]tally
 	flushed   tally  // the entries that wait to be purged. Memory.Data does not include them

@@ -40,6 +40,7 @@ type TableView struct {
 	handed saved   // buffer that Next returned last
 	given  int
 	large  flattener
+	coder  coder // for the entries of handed
 }
 
 // stripeView is the part of a view that belongs to one stripe. Guarded by the stripe's lock, except for fields
@@ -85,6 +86,7 @@ func (t *Table) NewView() *TableView {
 	}
 	t.lastView++
 	i := &TableView{table: t, views: make([]stripeView, len(t.stripes))}
+	i.coder.pooled = true
 	for n := range i.views {
 		s := &t.stripes[n]
 		v := &i.views[n]
@@ -211,6 +213,7 @@ func (i *TableView) freeLastBuffer() {
 		return
 	}
 	i.handed = saved{}
+	i.coder.release()
 	v := i.from
 	v.stripe.Lock()
 	v.unpin(b)
@@ -308,7 +311,7 @@ func (v *stripeView) put(ref uint32) int {
 		nodes := v.shard.nodesOf(&r)
 		r.each(nodes.retain)
 		v.shard.useFar(nodes)
-	} else if h.blockClass() >= firstRun {
+	} else if h.blockClass() >= firstRun && !h.compressed { // the size of a buffer bounds its decompressed values
 		v.shard.pin(ref)
 		n = 0
 	}
@@ -384,6 +387,12 @@ func (v *stripeView) decodeCopy(b block, e *Entry) {
 		defer v.stripe.Unlock()
 	}
 	v.shard.entry(b, e)
+	if e.coder != nil {
+		v.view.coder.mem = e.coder.mem
+		e.Value = v.view.coder.decompress(nil, e.stored())
+		e.coder = nil
+		e.compressedLen = 0
+	}
 }
 
 // decodePinned fills e from a pinned block. It needs the lock only for the chunk table: the block itself

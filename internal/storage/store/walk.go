@@ -11,11 +11,16 @@ type walk struct {
 	valid   bool
 }
 
-// raw returns the element at a place.
+// raw returns the plain element at a place.
 func (c *Collection) raw(place int, w *walk) []byte {
 	if !c.large {
 		return c.packed.elem(place)
 	}
+	return c.plain(c.storedAt(place, w))
+}
+
+// storedAt returns the element at a place of the main tree, which may be compressed.
+func (c *Collection) storedAt(place int, w *walk) []byte {
 	pos := w.p.pos + place - w.at
 	follows := false
 	if w.valid && w.changes == c.changes && pos >= 0 && pos < c.main.nodes.node(w.p.leaf).len() {
@@ -98,7 +103,7 @@ func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
 				member, score := cutMember(raw)
 				e = Element{Key: member, Score: scoreOf(score)}
 			} else {
-				e = read(c.kind, raw)
+				e = read(c.kind, c.plain(raw))
 			}
 			if !yield(t.order.numberOf(raw), e) {
 				return

@@ -138,6 +138,8 @@ func (s *Scan) Err() error { return s.err }
 type Node struct {
 	Name       string         `json:"name"`
 	LimitBytes int64          `json:"limit_bytes"` // 0: none
+	UsedBytes  int64          `json:"used_bytes"`
+	PlainBytes int64          `json:"plain_bytes"` // without compression; 0 if the node is too old to report it
 	Resident   stats.Resident `json:"resident_bytes"`
 }
 
@@ -150,6 +152,8 @@ func Nodes(ctx context.Context, db *client.Client) (nodes []Node, err error) {
 			return nil, err
 		}
 		node := Node{Name: facts.Node.Name, LimitBytes: facts.Memory.LimitBytes, Resident: facts.Server.Resident}
+		node.UsedBytes = facts.Memory.UsedBytes
+		node.PlainBytes = facts.Memory.PlainBytes
 		if facts.Cluster != nil {
 			node.Name = facts.Cluster.NameOf(facts.Node.NodeID)
 		}

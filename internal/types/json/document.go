@@ -56,6 +56,7 @@ const writeBytes = 96
 // load reads the root record.
 func (d *document) load(records *store.Collection) {
 	d.records = records
+	records.DecompressOnce() // the matches of a path refer to records, and may repeat them
 	if records.Len() == 0 {
 		d.root = nil
 		d.size = 0

@@ -75,7 +75,7 @@ func renameKey(c *command.Call) bool {
 		return false
 	}
 	if store.IsBlob(e.Kind) { // its bytes are copied
-		c.AddWork(command.StepsOf(e.Blob().Len()))
+		c.AddWork(command.StepsOf(int(e.Bytes())))
 	}
 	if !bytes.Equal(from, to) {
 		c.Move(from, to, e.ExpireAt)
@@ -139,8 +139,7 @@ func doCopy(c *command.Call) {
 }
 
 func copyGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
-	size := s.ValueBytes(args[1])
-	return size - s.ValueBytes(args[2]), size + s.Pending
+	return s.StoredBytes(args[1]) - s.StoredBytes(args[2]), s.ValueBytes(args[1]) + s.Pending
 }
 
 // Values of Spec.MayBeLong. DEL stores no key, and RENAME does not store its source.

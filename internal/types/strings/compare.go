@@ -121,7 +121,7 @@ func doDelEX(c *command.Call) {
 		parse.RefuseArity(c)
 		return
 	}
-	switch e := c.Entry(c.Args[1]); {
+	switch e := c.Peek(c.Args[1]); {
 	case e == nil:
 		c.W.Int(0)
 	case len(c.Args) == 2:
@@ -131,7 +131,7 @@ func doDelEX(c *command.Call) {
 		c.W.Errf("Key should be of string type if conditions are specified")
 	case testOf(c.Args[2]) == noTest:
 		c.W.Errf("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
-	default:
+	case e.Load():
 		deleteIf(c, comparison{testOf(c.Args[2]), c.Args[3]}, e.Value)
 	}
 }

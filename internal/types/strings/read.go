@@ -58,7 +58,20 @@ func doMGet(c *command.Call) {
 }
 
 func doStrLen(c *command.Call) {
-	if value, _, ok := c.Blob(c.Args[1], command.KindString); ok {
-		c.W.Count(value.Len())
+	if length, ok := stringLength(c, c.Args[1]); ok {
+		c.W.Count(length)
 	}
+}
+
+// stringLength returns the length of the string at key without decompressing it, or 0 if the key is absent. If the key
+// holds another type, it replies with that error, and ok is false.
+func stringLength(c *command.Call, key []byte) (length int, ok bool) {
+	switch e := c.Peek(key); {
+	case e == nil:
+		return 0, true
+	case e.Kind == command.KindString:
+		return int(e.Bytes()), true
+	}
+	c.W.Error(command.ErrWrongType)
+	return 0, false
 }

@@ -50,7 +50,9 @@ func MovingKeys(at uint16, g *statemachine.Group) func(key []byte) bool {
 // IsHuge reports whether an entry is a collection with a substantial part of its table's bytes. Both tables of a split
 // normally share a large collection. A huge one does not count against the memory limit, because it cannot be divided,
 // and could otherwise prevent every split.
-func IsHuge(e *store.Entry, tableBytes int64) bool { return e.Large() && e.Bytes() >= tableBytes/64 }
+func IsHuge(e *store.Entry, tableBytes int64) bool {
+	return e.Large() && e.StoredBytes() >= tableBytes/64
+}
 
 // errViewLost means that the old values of a view could not be read back from its temporary file.
 var errViewLost = errors.New("cannot read the temporary file with the keys of the split; check the disk")

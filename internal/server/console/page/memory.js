@@ -28,7 +28,8 @@ export function show() {
     return e;
   };
   const limit = memory.limit_bytes > 0 && h('small', {}, ` Its data takes ${percent(memory.used_bytes / memory.limit_bytes)} of the limit of ${bytes(memory.limit_bytes)}`);
-  renew(resident, h('h2', {}, `Node ${nameOf(node.node_id)} uses ${bytes(sum)}`, limit),
+  const compression = memory.plain_bytes > memory.used_bytes && h('p', { class: 'none' }, `Compression stores ${bytes(memory.plain_bytes)} of data in ${bytes(memory.used_bytes)}.`);
+  renew(resident, h('h2', {}, `Node ${nameOf(node.node_id)} uses ${bytes(sum)}`, limit), compression,
     h('div', { 'aria-hidden': 'true' }, Object.keys(names).map(segment)),
     h('ul', {}, Object.entries(names).map(([part, name]) => h('li', {}, h('i', { 'data-part': part }), `${name} `, h('b', {}, bytes(sizes[part]))))));
 }

@@ -1,0 +1,25 @@
+package compression
+
+import (
+	"bytes"
+	"testing"
+)
+
+func FuzzCodec_DecodesWhatItEncodes(f *testing.F) {
+	for _, repeats := range []uint16{0, 1, 100, 60_000} {
+		f.Add([]byte("text"), repeats)
+	}
+	codec := New()
+	f.Fuzz(func(t *testing.T, part []byte, repeats uint16) {
+		value := bytes.Repeat(part[:min(len(part), 16)], int(repeats))
+		stored := codec.Encode(make([]byte, EncodeBufferLen(len(value))), value)
+		if len(stored)*MaxRatio < len(value) {
+			t.Errorf("%d bytes are stored in %d, which exceeds MaxRatio", len(value), len(stored))
+		}
+		plain := make([]byte, DecodedLen(stored))
+		codec.Decode(plain, stored)
+		if !bytes.Equal(plain, value) {
+			t.Errorf("Decode returned %.40q, want %.40q", plain, value)
+		}
+	})
+}

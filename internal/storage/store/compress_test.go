@@ -1,0 +1,86 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+)
+
+func memoryWith(compresses bool) *Memory {
+	if compresses {
+		return NewMemory(0).Compressing(compression.New())
+	}
+	return NewMemory(0)
+}
+
+// measureSaved is block.saved, computed by decompressing the value.
+func (s *shard) measureSaved(b block) (saved int64) {
+	var e Entry
+	s.entry(b, &e)
+	if !e.Large() {
+		return int64(len(e.plain()) - len(e.stored()))
+	}
+	var c Collection
+	c.view(&e)
+	for i := range c.total() {
+		saved += int64(len(c.raw(i, &c.walk)) - len(c.storedAt(i, &c.walk)))
+	}
+	return saved
+}
+
+func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
+	const keys, length = 200, 40 << 10
+	table := New(Options{Memory: memoryWith(true), Stripes: 1})
+	defer table.Close()
+	each := func(write func(s *Stripe, h uint64, key []byte)) {
+		for i := range keys {
+			key := fmt.Append(nil, i)
+			s, h := table.LockKey(key)
+			write(s, h, key)
+			s.Unlock()
+		}
+	}
+	each(func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, length+10), Meta{}) })
+	want := table.Stats().Data
+
+	each(func(s *Stripe, h uint64, key []byte) {
+		s.Put(h, key, make([]byte, length), Meta{})
+		for range 10 {
+			s.Append(h, key, []byte{0}, Meta{})
+		}
+	})
+	if n := table.mem.Decompressions(); n != keys {
+		t.Errorf("%d decompressions, want one for each of the %d strings", n, keys)
+	}
+	if got := table.Stats().Data; got > want+2*minEditedBytes {
+		t.Errorf("the edited strings take %d bytes, want about %d", got, want)
+	}
+	table.LockAll()
+	table.SwapLocked(0, 1, 1)
+	table.UnlockAll()
+	table.Sweep(0, 1)
+	table.Sweep(0, 1)
+	if got := table.Stats().Data; got != want {
+		t.Errorf("the strings take %d bytes after two sweeps, want %d as without edits", got, want)
+	}
+}
+
+func TestCompression_PinnedValueOutlivesItsEntry(t *testing.T) {
+	table := New(Options{Memory: memoryWith(true)})
+	defer table.Close()
+	key := []byte("k")
+	value := bytes.Repeat([]byte("pinned"), 10_000)
+	s, h := table.LockKey(key)
+	s.Put(h, key, value, Meta{})
+	var e Entry
+	s.Find(h, key, &e)
+	pinned := s.Pin(&e, nil)
+	s.Put(h, key, bytes.ToUpper(value), Meta{})
+	s.Unlock()
+	defer pinned.Release()
+	if pinned.Copied > len(value)/10 || !pinned.Load() || !bytes.Equal(pinned.Value, value) {
+		t.Errorf("Pin has copied %d bytes, and the value starts with %.10q", pinned.Copied, pinned.Value)
+	}
+}
