@@ -22,13 +22,14 @@ const (
 	featureSearch       = "search"
 	featureWatches      = "watches"
 	featureFeed         = "feed"
-	featureUndo         = "undo"      // only with serial
-	featureArchive      = "archive"   // only with serial
-	featureBackups      = "backups"   // and a restore into a second cluster
-	featureStandby      = "standby"   // a second cluster follows, and is promoted at the end
-	featureRewind       = "rewind"    // at the end, all disks are set back to copies: see rewind.go
-	featureCache        = "cache"     // and a small memory limit with eviction
-	featureRetention    = "retention" // and small disks with a short history
+	featureUndo         = "undo"        // only with serial
+	featureArchive      = "archive"     // only with serial
+	featureBackups      = "backups"     // and a restore into a second cluster
+	featureStandby      = "standby"     // a second cluster follows, and is promoted at the end
+	featureRewind       = "rewind"      // at the end, all disks are set back to copies: see rewind.go
+	featureCache        = "cache"       // and a small memory limit with eviction
+	featureRetention    = "retention"   // and small disks with a short history
+	featureCompression  = "compression" // long strings, and a random subset of the nodes compresses
 )
 
 // workloadFeatures are things that the clients do besides reading and writing single keys. A run
@@ -62,4 +63,6 @@ var workloadFeatures = []feature{
 	{featureSearch, 5, "large,limits,cache,retention"},
 	{featureSearchRestart, 12, "single,large,limits,cache,retention,lasting,bridge,black-hole,revocation,full-memory,outgrown"},
 	{featureRewind, 5, "everysec,never,retention"},
+	// These features fill the memory or the disk with repetitive values of a certain size.
+	{featureCompression, 3, "cache,retention,full-memory,outgrown,catch-up,auto-splits"},
 }

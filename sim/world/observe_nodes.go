@@ -206,6 +206,7 @@ func peek(t *store.Table, key []byte) string {
 	if h := t.Hash(key); len(key) == 0 || !t.Stripe(h).Find(h, key, &e) || e.Kind != store.KindString {
 		return ""
 	}
+	e.Load()
 	return excerpt(e.Value)
 }
 

@@ -170,7 +170,7 @@ func (o *hashingSink) add(numbers ...uint64) {
 
 // valueOf returns a string as it is, and another type in the format of DUMP.
 func valueOf(e *store.Entry) []byte {
-	if e.Kind == store.KindString {
+	if e.Kind == store.KindString && e.Load() {
 		return e.Value
 	}
 	return types.Table().Dump(e)

@@ -52,6 +52,7 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		c.MemoryLimit = cacheLimit
 		c.Eviction = "volatile-lru"
 	}
+	c.Compression = run.uses(featureCompression) && run.random(fmt.Sprint("compression ", m.number)).IntN(3) > 0
 	if run.uses(featureZones) {
 		c.Zone = m.zone()
 		c.Capacity = 1 + m.number%2

@@ -62,6 +62,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featureQueues:
 			start(newObjects(w, name, queueModel, queueStep, readQueue))
 			start(&blockedPops{w: w})
+		case featureCompression:
+			start(newObjects(w, name, textModel, textStep, readText))
 		case featureSorted:
 			start(newObjects(w, name, sortedModel, sortedStep, readSorted))
 		case featureStreams:

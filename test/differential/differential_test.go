@@ -32,8 +32,14 @@ var (
 const atMost = 100
 
 func TestCommands_GiveTheRepliesAndDataOfRedis(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { compareCommands(t, newComparison(t)) })
+	t.Run("compressed", func(t *testing.T) {
+		compareCommands(t, newComparison(t, func(c *vegadb.Config) { c.Compression = true }))
+	})
+}
+
+func compareCommands(t *testing.T, c *comparison) {
 	g := readGrammar(t)
-	c := newComparison(t)
 	c.skipUnknown(g)
 	seed := *firstSeed
 	if seed == 0 {
@@ -58,7 +64,10 @@ func TestPipelines_GiveTheRepliesOfRedisAtAnySize(t *testing.T) {
 	seed := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
 	for _, size := range []struct{ nodes, partitions int }{{1, 1}, {1, 12}, {3, 1}, {3, 12}} {
 		t.Run(fmt.Sprintf("%d nodes, %d partitions", size.nodes, size.partitions), func(t *testing.T) {
-			divide := func(c *vegadb.Config) { c.Partitions = size.partitions }
+			divide := func(c *vegadb.Config) {
+				c.Partitions = size.partitions
+				c.Compression = size.partitions > 1
+			}
 			var addresses []string
 			if size.nodes == 1 {
 				addresses = []string{vegadbtest.Start(t, divide).Addr()}
@@ -96,11 +105,11 @@ type comparison struct {
 // An allowance is a line of testdata/differences.txt.
 type allowance struct{ command, redis, vega *regexp.Regexp }
 
-func newComparison(t *testing.T) *comparison {
+func newComparison(t *testing.T, options ...func(*vegadb.Config)) *comparison {
 	if *server != "" {
 		return compareWith(t, *server)
 	}
-	return compareWith(t, inprocess.OneServer(t, *nodes))
+	return compareWith(t, inprocess.OneServer(t, *nodes, options...))
 }
 
 // compareWith starts a Redis server to compare the server at an address with.

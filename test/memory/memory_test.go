@@ -30,6 +30,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -124,6 +125,9 @@ func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row 
 	if d.evicts() {
 		args = append(args, "--eviction", "allkeys-lru")
 	}
+	if d == compressed {
+		args = append(args, "--compression")
+	}
 	r := &row{bytes: bytes, inCgroup: inCgroups(t, bytes)}
 	r.Cluster = clustertest.Start(t, clustertest.Options{
 		Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Args: args, Prefix: r.inCgroup,
@@ -136,7 +140,7 @@ func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row 
 }
 
 func (r *row) run(t *testing.T, events ...event) {
-	must(t, r.startWriters(within(t), t, r.bytes, false)())
+	must(t, r.startWriters(within(t), t, compression.MaxRatio*r.bytes, false)())
 	if info := memoryInfo(r.dial(t)); info["used_memory"] < info["maxmemory"]/10*9 {
 		t.Fatalf("the node is full too early: %v", info)
 	}

@@ -34,10 +34,14 @@ var dataTypes = []dataType{
 	{"streams", "XADD K *", "N V", "XRANGE K - +", 40, 200},
 	{"json", "JSON.SET K $", "V", "JSON.GET K", 1, 3000},
 	cache,
+	compressed,
 }
 
 // cache is the only type whose servers evict keys.
 var cache = dataType{"cache", "SET K", "V", "GET K", 1, 10_000}
+
+// compressed is the only type whose servers compress their values.
+var compressed = dataType{"compressed", "SET K", "V", "GET K", 1, 2000}
 
 var noise = func() string {
 	var text []byte
@@ -51,6 +55,9 @@ func (d dataType) evicts() bool { return d == cache }
 
 func (d dataType) value(key, element int) string {
 	value := noise[(key*7919+element*401)%mib:][:d.bytes+key*7919%d.bytes]
+	if d == compressed {
+		return strings.Repeat(value[:len(value)/3], 3)
+	}
 	if d.name == "json" {
 		return `["` + value + `"]`
 	}

@@ -39,7 +39,8 @@ type conn interface {
 //	advance   the argument is a duration by which both clocks advance
 func Conformance(t *testing.T, table *command.Table) {
 	datadriven.Walk(t, "testdata/conformance", func(t *testing.T, path string) {
-		conns := [2]conn{New(t, table, 2), New(t, table, 3)}
+		conns := [2]conn{New(t, table, 2), NewCompressing(t, table, 3)}
+		long := longValues{New(t, table, 3), NewCompressing(t, table, 3)}
 		if *redisAddr != "" {
 			conns = [2]conn{dialRedis(t, 2), dialRedis(t, 3)}
 		}
@@ -50,6 +51,8 @@ func Conformance(t *testing.T, table *command.Table) {
 				if err != nil {
 					d.Fatalf(t, "%v", err)
 				}
+				long.plain.Advance(by)
+				long.compressing.Advance(by)
 				conns[0].Advance(by)
 				if _, real := conns[1].(*redisConn); !real {
 					conns[1].Advance(by)
@@ -59,6 +62,7 @@ func Conformance(t *testing.T, table *command.Table) {
 				var out strings.Builder
 				for line := range strings.Lines(d.Input) {
 					line = strings.TrimSuffix(line, "\n")
+					long.compare(t, line)
 					two := conns[0].Line(line)
 					three := conns[1].Line(line)
 					out.WriteString(strconv.Quote(two))
@@ -73,6 +77,24 @@ func Conformance(t *testing.T, table *command.Table) {
 			return ""
 		})
 	})
+}
+
+// longValues repeats the commands of a conformance file with values that are long enough to be compressed.
+type longValues struct{ plain, compressing *Executor }
+
+// compare executes a line with and without compression. It repeats a line that may end with a value, and makes that
+// value longer. The replies must be the same.
+func (l longValues) compare(t *testing.T, line string) {
+	lines := []string{line}
+	if strings.Count(line, " ") >= 2 {
+		lines = append(lines, line+strings.Repeat("-long", 30<<(len(line)%4)))
+	}
+	for _, line := range lines {
+		got, want := l.compressing.Line(line), l.plain.Line(line)
+		if got != want && !strings.HasPrefix(strings.ToLower(line), "memory usage") {
+			t.Fatalf("%.80s: the reply with compression is %.80q, want %.80q", line, got, want)
+		}
+	}
 }
 
 // redisConn is a connection to a real Redis.

@@ -86,7 +86,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	}
 	var first snapshot.Meta
 	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
-		if !r.hasRoomForOffer(p, info.Payload) {
+		if !r.hasRoomForOffer(p, r.store.storedPayload(info)) {
 			return memory.ErrNoRoom
 		}
 		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.Dir.Node) == id {

@@ -138,9 +138,10 @@ func (r *Receiver) reserveMemory(ctx context.Context, info snapshot.Info) (bytes
 	if info.Group == raftgroup.MetaGroup || !intake.Limited() {
 		return 0, nil
 	}
+	payload := r.store.storedPayload(info)
 	r.reserving.Lock()
 	defer r.reserving.Unlock()
-	bytes = max(r.announced[info.Group].Swap(0), info.Payload)
+	bytes = max(r.announced[info.Group].Swap(0), payload)
 	err = r.admit(info.Group, bytes)
 	for errors.Is(err, wal.ErrBusy) && timeutil.Sleep(ctx, reservePause) {
 		err = r.admit(info.Group, bytes)

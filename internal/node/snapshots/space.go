@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
@@ -65,10 +66,14 @@ func (s *Store) ReservedBytes() int64 { return s.ReservedBytesAt(s.recordBytes()
 
 func (s *Store) recordBytes() int64 { return int64(s.log.Stats().RecordBytes) }
 
-// roundBytes returns how large a round of snapshots can be. It is at most as large as the data in memory, and at
-// most as large as the last round with everything that was written since.
+// roundBytes returns how large a round of snapshots can be. It is at most as large as the data in memory without
+// compression, and at most as large as the last round with everything that was written since.
 func (s *Store) roundBytes(recordBytes int64) int64 {
-	return min(s.Memory.Data(), s.sizes.newest.Load()+max(0, s.growth.bytes(recordBytes)))
+	plain := s.Memory.Data()
+	if s.Memory.Compresses() {
+		plain *= compression.MaxRatio
+	}
+	return min(plain, s.sizes.newest.Load()+max(0, s.growth.bytes(recordBytes)))
 }
 
 // freeBytes returns the free space of the disk.
@@ -78,7 +83,8 @@ func (s *Store) freeBytes() (uint64, error) { return s.FS.Free(s.path) }
 // space free all the time would shorten the period that undo can reach.
 func (s *Store) freeSpaceFor(p *partition.Partition) {
 	if s.recorder != nil {
-		s.recorder.Expect(min(p.Table.Stats().Data, s.roundBytes(s.recordBytes())))
+		table := p.Table.Stats()
+		s.recorder.Expect(min(table.Data+table.Saved, s.roundBytes(s.recordBytes())))
 	}
 }
 

@@ -148,7 +148,7 @@ func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
 		onlyExpiredFields := []logicalElement{{key: "field", expireAt: 1}}
 		logicalKey{name: "empty", meta: Meta{Kind: KindHash}, elements: onlyExpiredFields}.put(other, false)
 
-		loaded := New(Options{}) // as from a snapshot
+		loaded := New(Options{Memory: memoryWith(rapid.Bool().Draw(t, "compression"))}) // as from a snapshot
 		view := other.NewView()
 		for batch := view.Next(nil); len(batch) > 0; batch = view.Next(batch) {
 			if err := loaded.LoadAll(batch); err != nil {

@@ -15,6 +15,11 @@ func memoryWith(compresses bool) *Memory {
 	return NewMemory(0)
 }
 
+func onAndOff(t *testing.T, test func(*testing.T, *Memory)) {
+	t.Run("plain", func(t *testing.T) { test(t, memoryWith(false)) })
+	t.Run("compressed", func(t *testing.T) { test(t, memoryWith(true)) })
+}
+
 // measureSaved is block.saved, computed by decompressing the value.
 func (s *shard) measureSaved(b block) (saved int64) {
 	var e Entry

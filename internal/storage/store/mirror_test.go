@@ -12,7 +12,7 @@ func mirrored(t *Table) map[string]string {
 	all := map[string]string{}
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		cursor = t.Scan(cursor, 100, func(e *Entry) {
-			value := e.Value
+			value := e.plain()
 			if !IsBlob(e.Kind) {
 				var c Collection
 				c.View(e)
@@ -61,7 +61,7 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 	for seed := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		mem := NewMemory(0)
+		mem := memoryWith(seed == 1)
 		from := New(Options{Memory: mem})
 		to := New(Options{Memory: mem, Stripes: 8})
 		index := uint64(0)

@@ -27,9 +27,10 @@ func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 }
 
 // The model of each shared copy is a full copy in a separate table, which gets the same changes.
-func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) {
+func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) { onAndOff(t, compareOverlays) }
+
+func compareOverlays(t *testing.T, mem *Memory) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	mem := NewMemory(0)
 	key := []byte("k")
 	newTable := func() *Table { return New(Options{Memory: mem, Stripes: 1}) }
 	change := func(seed uint64, tables ...*Table) {
@@ -69,7 +70,7 @@ func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) {
 			change(rng.Uint64(), c.shared, c.whole)
 		}
 		got, want := find(c.shared), find(c.whole)
-		if got.Version != want.Version || got.ExpireAt != want.ExpireAt || !bytes.Equal(valueOf(rng, got), want.Value) {
+		if got.Version != want.Version || got.ExpireAt != want.ExpireAt || !bytes.Equal(valueOf(rng, got), want.plain()) {
 			t.Fatalf("round %d: the copy has %d bytes and differs from its model with %d", round, got.Bytes(), want.Bytes())
 		}
 	}

@@ -115,9 +115,10 @@ func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 	}
 }
 
-func TestUndo_RestoresStrings(t *testing.T) {
+func TestUndo_RestoresStrings(t *testing.T) { onAndOff(t, undoStrings) }
+
+func undoStrings(t *testing.T, mem *Memory) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	mem := NewMemory(0)
 	table := New(Options{Memory: mem, Stripes: 1})
 	s := table.Stripe(0)
 	keys := [][]byte{[]byte("a"), []byte("b")}

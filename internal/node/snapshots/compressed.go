@@ -1,0 +1,45 @@
+package snapshots
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// storedPayload estimates the bytes that the keys and values of a snapshot file would take in this node's tables. With
+// compression, it reads the file and compresses a sample. The sender's size would not do, because the sender may have
+// other settings.
+func (s *Store) storedPayload(info snapshot.Info) int64 {
+	const samples = 1024
+	if !s.Memory.Compresses() {
+		return info.Payload
+	}
+	// Each sample is taken at a multiple of step bytes, and stands for that many.
+	step := info.Payload/samples + 1
+	var passed, saved int64
+	sink := snapshot.Each(func(e *store.Entry) error {
+		size := int64(len(e.Key) + len(e.Value))
+		represented := ((passed+size)/step - passed/step) * step
+		passed += size
+		if represented > 0 && len(e.Value) <= 2*compression.MaxValueBytes {
+			saved += represented * s.savedBy(*e) / size
+		}
+		return nil
+	})
+	_, err := snapshot.Load(s.FS, info.Path, func(snapshot.Meta) (snapshot.Sink, error) { return sink, nil })
+	if err != nil {
+		return info.Payload // the real load reports the error
+	}
+	return max(info.Payload-saved, info.Payload/compression.MaxRatio)
+}
+
+// savedBy returns the bytes that compression saves in an entry of a snapshot.
+func (s *Store) savedBy(e store.Entry) int64 {
+	table := store.New(store.Options{Stripes: 1, Memory: s.Memory})
+	defer table.Close()
+	e.Part = min(e.Part, store.FirstPart)
+	if table.Load(&e) != nil {
+		return 0
+	}
+	return table.Stats().Saved
+}

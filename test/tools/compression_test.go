@@ -1,0 +1,202 @@
+//go:build integration || long
+
+package tools
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const compressedLimit = 4 << 20
+
+func compressing(c *vegadb.Config) {
+	c.Compression = true
+	c.MemoryLimit = compressedLimit
+}
+
+// prose returns n compressible bytes.
+func prose(n int) string { return strings.Repeat("some words ", n/11+1)[:n] }
+
+// withCompression runs a test on a standalone node and on a cluster.
+func withCompression(t *testing.T, test func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node)) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				cluster, _ := start(t, nodes, 2, compressing)
+				test(t, resptest.Dial(t, cluster.Addrs()[0]), cluster.Nodes())
+			})
+		})
+	}
+}
+
+func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
+	withCompression(t, func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node) {
+		decompressions := func() (n int64) {
+			for _, node := range nodes {
+				n += node.Facts().Memory.Decompressions
+			}
+			return n
+		}
+		for _, node := range nodes { // the first snapshot reads all values
+			must(0, node.Snapshot(t.Context()))
+		}
+		for _, request := range []string{
+			"EXPIRE {k} 100; TTL {k}; PERSIST {k}", "DEL {k}", "UNLINK {k}", "EXISTS {k}", "TYPE {k}", "TOUCH {k}",
+			"STRLEN {k}", "OBJECT REFCOUNT {k}", "SET {k} new", "SCAN 0", "KEYS *", "RANDOMKEY", "RENAME {k} {k}2",
+			"PEXPIREAT {k} 1", "WATCH {k}; MULTI; EXPIRE {k} 100; EXEC",
+			`EVAL "return redis.call('EXPIRE', KEYS[1], 9)" 1 {k}`,
+		} {
+			for _, write := range [][]any{{"SET", "{k}", prose(50_000)}, {"RPUSH", "{k}", prose(500)}, {"RPUSH", "{k}", prose(5000)}} {
+				c.Do("DEL {k}")
+				c.Do(write...)
+				for command := range strings.SplitSeq(request, "; ") {
+					if reply := c.Do(command); strings.HasPrefix(reply, "-ERR") {
+						t.Fatalf("%s: %s", command, reply)
+					}
+				}
+				if n := decompressions(); n != 0 {
+					t.Fatalf("%s after %s: %d decompressions, want none", request, write[0], n)
+				}
+			}
+		}
+		c.Want("+OK", "SET", "{k}", prose(1000))
+		if c.Do("GET {k}") != resptest.Bulk(prose(1000)) || decompressions() != 1 || c.Int("MEMORY USAGE {k}") > 200 {
+			t.Errorf("%d decompressions for a GET of a value that takes %d bytes", decompressions(), c.Int("MEMORY USAGE {k}"))
+		}
+	})
+}
+
+func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
+	const keys = 60 // they take a quarter of the limit, and four times the limit without compression
+	withCompression(t, func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node) {
+		end := compression.MaxValueBytes // a longer string stays plain
+		for _, edit := range []string{
+			"APPEND %s x", fmt.Sprint("SETRANGE %s ", end, " x"), fmt.Sprint("SETBIT %s ", 8*end, " 1"),
+			fmt.Sprint("BITFIELD %s SET u8 ", 8*end, " 1"),
+		} {
+			var lines []string
+			script := ""
+			for i := range keys {
+				lines = append(lines, fmt.Sprintf(edit, fmt.Sprint("{k}", i)))
+				script += "redis.call('" + strings.ReplaceAll(lines[i], " ", "','") + "');"
+			}
+			for name, request := range map[string][]string{
+				"pipeline": lines, "transaction": slices.Concat([]string{"MULTI"}, lines, []string{"EXEC"}),
+				"script": {`EVAL "` + script + `" 0`},
+			} {
+				c.Want("+OK", "FLUSHALL")
+				for i := range keys {
+					suite.Eventually(t, "SET succeeds", func() bool { return c.Do("SET", fmt.Sprint("{k}", i), prose(end)) == "+OK\r\n" })
+				}
+				replies := c.DoAll(request...)
+				for _, node := range nodes {
+					if used := node.Facts().Memory.UsedBytes; used > compressedLimit*5/4 || !strings.Contains(replies, "OOM") {
+						t.Fatalf("%s in a %s: %d bytes are used, and the replies are %.300q", edit, name, used, replies)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const keys = 300 // of each type; they take four times the limit without compression
+		cluster := vegadbtest.StartCluster(t, 1, compressing, func(c *vegadb.Config) {
+			c.Partitions = 1
+			c.Eviction = "volatile-lru"
+		})
+		first := cluster.Nodes()[0]
+		db := connect(t, first.Addr())
+		write := func(args ...any) {
+			insist(t, func() error {
+				_, err := db.Do(t.Context(), args[0].(string), args[1:]...)
+				return err
+			})
+		}
+		fill := func() {
+			for i := range keys {
+				write("SET", fmt.Sprint("string", i), prose(20_000))
+				write("SETRANGE", fmt.Sprint("string", i), 0, "edit")
+				write("HSET", fmt.Sprint("doc", i), "body", prose(400+i%2*20_000))
+				write("JSON.SET", fmt.Sprint("json", i), "$", `{"a":["`+prose(1500)+`"],"b":"`+prose(20_000)+`"}`)
+			}
+		}
+		write("FT.CREATE", "docs", "PREFIX", 1, "doc", "SCHEMA", "body", "TEXT")
+		fill()
+		must(0, first.Snapshot(t.Context()))
+		must(cluster.Add())
+		plain := vegadbtest.Start(t, func(c *vegadb.Config) {
+			c.InMemory, c.DataDir = false, t.TempDir()
+			c.PeerAddr, c.Join = "127.0.0.1:0", first.PeerAddr()
+			c.ClusterSecretFile = first.Settings().ClusterSecretFile
+		})
+		suite.Eventually(t, "the new members have the data", func() bool {
+			return plain.Facts().Node.Keys == 3*keys && cluster.Nodes()[1].Facts().Node.Keys == 3*keys
+		})
+
+		var snapshots sync.WaitGroup
+		snapshots.Go(func() { _ = first.Snapshot(t.Context()) })
+		fill()
+		snapshots.Wait()
+		split(t, db, 0)
+		for i := 0; first.Facts().Node.Evicted == 0; i++ {
+			write("SET", fmt.Sprint("cache", i), prose(200_000), "EX", 100_000)
+		}
+		must(0, cluster.Stop(t.Context(), 1))
+		restarted := must(cluster.Restart(1))
+
+		admin := func(op wire.AdminOp, reply any) {
+			insist(t, func() error {
+				text, err := db.Admin(t.Context(), (&wire.AdminRequest{Op: op}).Append(nil))
+				if err != nil {
+					return err
+				}
+				return json.Unmarshal(text, reply)
+			})
+		}
+		suite.EventuallySucceeds(t, func() error {
+			a, b, c := first.Facts().Memory, restarted.Facts().Memory, plain.Facts().Memory
+			differs := func(x, y, percent int64) bool { return max(x-y, y-x)*100 > x*percent }
+			if differs(a.UsedBytes, b.UsedBytes, 2) || differs(a.PlainBytes, c.UsedBytes, 15) {
+				return fmt.Errorf("the nodes use %+v, %+v after a restart, and %+v without compression", a, b, c)
+			}
+			return nil
+		})
+		admin(wire.AdminVerify, new(wire.AdminVerifyReply))
+		suite.EventuallySucceeds(t, func() error {
+			var status wire.ClusterStatus
+			admin(wire.AdminStatus, &status)
+			for i, p := range status.Partitions {
+				if v := p.Verification; len(v.Checked) != 3 || len(v.Differing) > 0 {
+					return fmt.Errorf("partition %d: %+v, want three equal replicas", i, v)
+				}
+			}
+			return nil
+		})
+		resptest.Dial(t, restarted.Addr()).WantWords(fmt.Sprint(keys), "FT.SEARCH docs words LIMIT 0 0")
+
+		beforeFlush := time.Now()
+		time.Sleep(time.Second) // simulated time
+		write("FLUSHALL")
+		past := must(checker.Restored(t.Context(), must(undo.Open(t.Context(), db)), undo.At(beforeFlush)))
+		if got, want := past["string7"], "edit"+prose(20_000)[4:]; !slices.Equal(got, []string{want}) {
+			t.Errorf("undo has restored %.40q, want %.40q", got, want)
+		}
+	})
+}
