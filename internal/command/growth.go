@@ -74,7 +74,7 @@ func (e *Estimator) Plain(entry []byte) bool {
 		return ok
 	}
 	spec := e.op.commands.Lookup(name)
-	if spec == nil || spec.Variant != nil || spec.Growth != nil {
+	if spec == nil || spec.Variant != nil || spec.Growth != nil || (e.Compresses && !spec.OneKey()) {
 		return false
 	}
 	e.lastPlain = append(e.lastPlain[:0], name...)
@@ -97,8 +97,8 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 		}
 		g.Adds = g.Adds || o.grows()
 		g.Overdraft = max(g.Overdraft, e.overdraft(h.timestamp))
-		if o.code == opAppend && e.Compresses {
-			e.sizes.noteEdit(o.key)
+		if e.Compresses {
+			e.sizes.noteOp(o)
 		}
 		switch {
 		case o.code == opTime:
@@ -124,8 +124,11 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 	if measured {
 		g.Least = 0
 	}
-	g.Least += e.sizes.expansion // a script that ran on another node has not measured that
 	g.Computed += e.sizes.expansion
+	if e.sizes.edits {
+		g.Least += e.sizes.expansion // a script that ran on another node has not measured that
+		g.Computed++                 // an earlier entry may move a compressed string to the key, so its bound matters
+	}
 	clear(o.args) // they are views into the entry, which may be large
 	o.key = nil
 	o.value = nil
@@ -171,12 +174,28 @@ type Sizes struct {
 	ends   map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
 
 	compresses bool            // see Estimator.Compresses
-	expansion  int64           // the bytes that decompressing the edited strings adds
+	edits      bool            // an op edits a string
+	expansion  int64           // the bytes that decompressing the strings adds, which the ops may edit
 	expanded   map[string]bool // their keys
+}
+
+// noteOp records the strings that an op without Spec.Growth may cause to expand.
+func (s *Sizes) noteOp(o *op) {
+	switch {
+	case o.code == opAppend:
+		s.noteEdit(o.key)
+	case o.code == opCall && o.spec.Kind == KindWrite && !o.spec.OneKey():
+		o.eachKey(s.mayExpand) // after RENAME, a later op may edit the string under another name
+	}
 }
 
 // noteEdit records that an op edits the string at key, which leaves it without compression.
 func (s *Sizes) noteEdit(key []byte) {
+	s.edits = true
+	s.mayExpand(key)
+}
+
+func (s *Sizes) mayExpand(key []byte) {
 	s.Visit(key, func(e *store.Entry) {
 		saved := e.Bytes() - e.StoredBytes()
 		if saved == 0 || e.Kind != KindString || s.expanded[string(key)] {

@@ -82,18 +82,20 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 }
 
 func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
-	const keys = 60 // they take a quarter of the limit, and four times the limit without compression
+	const keys = 24 // they take a tenth of the limit, and 1.5 times the limit without compression
 	withCompression(t, func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node) {
 		end := compression.MaxValueBytes // a longer string stays plain
 		for _, edit := range []string{
 			"APPEND %s x", fmt.Sprint("SETRANGE %s ", end, " x"), fmt.Sprint("SETBIT %s ", 8*end, " 1"),
-			fmt.Sprint("BITFIELD %s SET u8 ", 8*end, " 1"),
+			fmt.Sprint("BITFIELD %s SET u8 ", 8*end, " 1"), "RENAME %s %[1]s+; APPEND %[1]s+ x",
 		} {
 			var lines []string
 			script := ""
 			for i := range keys {
-				lines = append(lines, fmt.Sprintf(edit, fmt.Sprint("{k}", i)))
-				script += "redis.call('" + strings.ReplaceAll(lines[i], " ", "','") + "');"
+				for line := range strings.SplitSeq(fmt.Sprintf(edit, fmt.Sprint("{k}", i)), "; ") {
+					lines = append(lines, line)
+					script += "redis.call('" + strings.ReplaceAll(line, " ", "','") + "');"
+				}
 			}
 			for name, request := range map[string][]string{
 				"pipeline": lines, "transaction": slices.Concat([]string{"MULTI"}, lines, []string{"EXEC"}),

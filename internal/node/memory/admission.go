@@ -104,7 +104,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		return r, err
 	}
 	if !g.Adds {
-		return Reservation{active: true}, nil
+		return Reservation{active: true, computed: g.Computed}, nil // RENAME has a bound for the edits that follow
 	}
 	// The bound of a computed result is often far too high, so it delays only other such commands.
 	pending := l.proposed.Load()

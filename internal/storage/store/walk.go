@@ -12,15 +12,15 @@ type walk struct {
 }
 
 // raw returns the plain element at a place.
-func (c *Collection) raw(place int, w *walk) []byte {
+func (c *Collection) raw(place int, w *walk) []byte { return c.walkTo(place, w, true) }
+
+// storedAt returns the element at a place without decompressing it.
+func (c *Collection) storedAt(place int, w *walk) []byte { return c.walkTo(place, w, false) }
+
+func (c *Collection) walkTo(place int, w *walk, decompress bool) (e []byte) {
 	if !c.large {
 		return c.packed.elem(place)
 	}
-	return c.plain(c.storedAt(place, w))
-}
-
-// storedAt returns the element at a place of the main tree, which may be compressed.
-func (c *Collection) storedAt(place int, w *walk) []byte {
 	pos := w.p.pos + place - w.at
 	follows := false
 	if w.valid && w.changes == c.changes && pos >= 0 && pos < c.main.nodes.node(w.p.leaf).len() {
@@ -33,9 +33,14 @@ func (c *Collection) storedAt(place int, w *walk) []byte {
 	}
 	w.at = place
 	if c.main.order == byPlace {
-		return w.listElem(c.main.nodes.node(w.p.leaf), follows)
+		e = w.listElem(c.main.nodes.node(w.p.leaf), follows)
+	} else {
+		e = c.main.elem(&w.p)
 	}
-	return c.main.elem(&w.p)
+	if decompress && c.compresses() {
+		return c.decompress(e)
+	}
+	return e
 }
 
 // listElem returns the element of a list at w.p. If it follows the one before, its offset is known.
