@@ -140,7 +140,11 @@ func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row 
 }
 
 func (r *row) run(t *testing.T, events ...event) {
-	must(t, r.startWriters(within(t), t, compression.MaxRatio*r.bytes, false)())
+	bytes := r.bytes
+	if r.writers[0].dataType == compressed {
+		bytes *= compression.MaxRatio
+	}
+	must(t, r.startWriters(within(t), t, bytes, false)())
 	if info := memoryInfo(r.dial(t)); info["used_memory"] < info["maxmemory"]/10*9 {
 		t.Fatalf("the node is full too early: %v", info)
 	}
