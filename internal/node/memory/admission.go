@@ -45,7 +45,9 @@ type Reservation struct {
 
 // NewAdmission returns the Admission of a partition whose entries have these commands.
 func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission {
-	return &Admission{limiter: l, group: group, commands: commands, estimator: command.NewEstimator(commands)}
+	estimator := command.NewEstimator(commands)
+	estimator.Compresses = l.Usage.Compresses()
+	return &Admission{limiter: l, group: group, commands: commands, estimator: estimator}
 }
 
 // NeedsEstimate reports whether a write to standalone partitions must pass Estimate and Limiter.Admit. A single short
@@ -102,7 +104,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		return r, err
 	}
 	if !g.Adds {
-		return Reservation{active: true}, nil
+		return Reservation{active: true, computed: g.Computed}, nil // RENAME has a bound for the edits that follow
 	}
 	// The bound of a computed result is often far too high, so it delays only other such commands.
 	pending := l.proposed.Load()

@@ -85,7 +85,7 @@ func (c *Collection) appendPart(b []byte) error {
 		if c.kind == KindSorted && !c.loadMember(previous, e) {
 			return errPart
 		}
-		c.main.insert(&end, e, uint8(x.key))
+		c.main.insert(&end, c.stored(e), uint8(x.key))
 		c.addToIndex(e)
 	}
 	return nil

@@ -11,8 +11,13 @@ type walk struct {
 	valid   bool
 }
 
-// raw returns the element at a place.
-func (c *Collection) raw(place int, w *walk) []byte {
+// raw returns the plain element at a place.
+func (c *Collection) raw(place int, w *walk) []byte { return c.walkTo(place, w, true) }
+
+// storedAt returns the element at a place without decompressing it.
+func (c *Collection) storedAt(place int, w *walk) []byte { return c.walkTo(place, w, false) }
+
+func (c *Collection) walkTo(place int, w *walk, decompress bool) (e []byte) {
 	if !c.large {
 		return c.packed.elem(place)
 	}
@@ -28,9 +33,14 @@ func (c *Collection) raw(place int, w *walk) []byte {
 	}
 	w.at = place
 	if c.main.order == byPlace {
-		return w.listElem(c.main.nodes.node(w.p.leaf), follows)
+		e = w.listElem(c.main.nodes.node(w.p.leaf), follows)
+	} else {
+		e = c.main.elem(&w.p)
 	}
-	return c.main.elem(&w.p)
+	if decompress && c.compresses() {
+		return c.decompress(e)
+	}
+	return e
 }
 
 // listElem returns the element of a list at w.p. If it follows the one before, its offset is known.
@@ -94,7 +104,7 @@ func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
 		t.find(&target{key: from}, &c.p, true)
 		for ; t.stepToNextLeaf(&c.p); c.p.pos++ {
 			raw := t.elem(&c.p)
-			if !yield(t.order.numberOf(raw), read(c.kind, raw)) {
+			if !yield(t.order.numberOf(raw), read(c.kind, c.plain(raw))) {
 				return
 			}
 		}
