@@ -212,6 +212,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		Durability:         durability(c.Fsync),
 		MemoryLimit:        c.MemoryLimit,
 		Budget:             c.Budget,
+		DictionaryFile:     c.Dictionary,
 		MaxRecordBytes:     maxRecordBytes(&c.Server),
 		LogSegmentBytes:    c.LogSegmentBytes,
 		LogQueueBytes:      c.LogQueueBytes,

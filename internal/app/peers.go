@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node"
 )
@@ -26,7 +27,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 	o := &node.ClusterOptions{
 		PeerAddr: c.PeerAddr, AdvertisePeer: c.AdvertisePeerAddr, Join: c.Seeds(), Zone: c.Zone,
 		Name: n.name, Capacity: uint32(c.Capacity), Replicas: c.Replicas, Version: version.Build(),
-		Settings: func() map[string]string { return config.Common(n.live.Current()) },
+		Settings: n.commonSettings,
 		Requests: n.serveNode,
 		Report:   n.report,
 		Archiver: n.archiver,
@@ -71,6 +72,14 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		return o, err
 	}
 	return o, nil
+}
+
+// commonSettings returns the settings that cluster status compares between nodes. For compression, that is the
+// dictionary in use, whatever its path.
+func (n *Node) commonSettings() map[string]string {
+	settings := config.Common(n.live.Current())
+	settings[status.Compression] = n.node.Compression()
+	return settings
 }
 
 // loadSecret reads the cluster's secret. The first node of a cluster creates it if the file is missing.

@@ -23,6 +23,9 @@ func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery
 	o.Partitions = s.dir.Partitions
 	n := newNode(o)
 	n.dir = s.dir
+	if dictionary := n.dictionaryCopy(); dictionary != nil { // without it, the data may not fit into memory
+		n.opts.Compression = dictionary.Codec()
+	}
 	n.makeParts(0)
 	for _, p := range n.set.Partitions() {
 		p.Open()

@@ -26,7 +26,9 @@ func (n *Node) Load(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(n.closing, cancel)()
-	if err := n.load(ctx); err != nil {
+	if err := n.load(ctx); errors.Is(err, ErrDataDoesNotFit) {
+		return fmt.Errorf("%w; %s", err, n.compressionAdvice())
+	} else if err != nil {
 		return err
 	}
 	if o := n.opts.Cluster; o != nil && n.dir.Created && o.mayBeClaimed() {

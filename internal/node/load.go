@@ -49,6 +49,7 @@ func (n *Node) load(ctx context.Context) error {
 	if err := n.recoverLog(ctx, r); err != nil {
 		return err
 	}
+	n.keepDictionary()
 	var newest int64
 	for _, p := range n.set.Partitions() {
 		if timestamp := p.Group().State().Timestamp; timestamp != 0 { // most partitions do not exist

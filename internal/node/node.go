@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -49,6 +50,9 @@ type Node struct {
 	firstVersion      clusterversion.Version // of a cluster that this node founds
 	now               monoclock.Clock
 	clock             timeutil.AlignedClock
+
+	dictionary        *compression.Dictionary // the one in use; nil: none
+	dictionaryProblem string                  // see wire.NodeStatus.DictionaryProblem
 
 	// The data, and what the node knows of its cluster.
 	set      *partition.Set

@@ -49,6 +49,7 @@ func Open(o Options) (*Node, error) {
 	if err := n.openDataDir(); err != nil {
 		return nil, err
 	}
+	n.openDictionary()
 	if n.opts.Cluster == nil {
 		n.makeParts(0)
 		return n, nil
@@ -168,6 +169,7 @@ func (n *Node) makeParts(boot uint64) {
 		Identity: stats.Node{
 			NodeID: n.nodeID.String(), ClusterID: n.clusterID.String(),
 			StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),
+			DictionaryUnread: n.dictionaryProblem != "",
 		},
 		Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots, ChangeLog: n.changeLog,
 	}

@@ -27,7 +27,7 @@ import (
 // simulations replace them.
 type Machine struct {
 	FS         vfs.FS
-	SettingsFS vfs.FS // has the users file
+	SettingsFS vfs.FS // has the users file and the compression dictionary
 	Network    network.Network
 	Clock      func() time.Time // the wall clock
 	// Elapsed returns a monotonic time since any fixed moment. By default, it uses the monotonic part of
@@ -70,6 +70,8 @@ type Options struct {
 	Budget *footprint.Budget // the memory of the process; nil: no limit
 
 	Compression *compression.Codec // compresses values in memory; nil turns compression off
+	// DictionaryFile is the path of a compression dictionary in SettingsFS. If it is set, Open replaces Compression.
+	DictionaryFile string
 
 	MemoryLimit      int64 // bytes of data; 0: no limit
 	MaxValueBytes    int64 // of a string or element in the file of Import; 0: command.MaxValueBytes

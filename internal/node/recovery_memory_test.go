@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -199,6 +200,9 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 			closeNode(t, n)
 			if !errors.Is(err, ErrDataDoesNotFit) {
 				t.Fatalf("Load() = %v, want ErrDataDoesNotFit", err)
+			}
+			if !strings.Contains(err.Error(), "try --compression") {
+				t.Errorf("Load() = %v, want advice about compression", err)
 			}
 			named, _ := strconv.ParseInt(regexp.MustCompile(`\d+`).FindString(err.Error()), 10, 64)
 			if exact := data*3/2>>20 + 96; named < exact-1 || named > exact+2 {

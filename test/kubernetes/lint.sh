@@ -32,6 +32,10 @@ renders image.repository=host/vegadb:1.2 '"host/vegadb:1.2"'
 renders $tls,tls.peers=false --cluster-secret-file
 renders $tls,metrics.serviceMonitor.enabled=true 'scheme: https'
 renders sentinel.enabled=true --sentinel-addr=0.0.0.0:26379
+renders compression.enabled=true --compression=true
+renders compression.existingSecret=trained,compression.dictionaryKey=v2 --compression-dictionary=/dictionary/v2
+renders compression.existingSecret=trained 'secretName: "trained", defaultMode: 0440, optional: true'
+renders compression=null 'kind: StatefulSet'
 renders backup.s3Url=s3://bucket/path,backup.existingSecret=aws '[backup, "s3://bucket/path"'
 renders topologySpread.topologyKey=topology.kubernetes.io/zone "labels['topology.kubernetes.io/zone']"
 renders $tls,tls.optional=true --tls-optional=true
@@ -83,6 +87,15 @@ done <<END
 4 3 kind: StatefulSet
 END
 
+# In the same way, check that the content of the dictionary is part of the pod template.
+sed -i 's/$secret := lookup .* -}}/$secret := $.Values.secret -}}/' "$work/upgrade/templates/statefulset.yaml"
+rm "$work/upgrade/templates/check.yaml"
+helm template vega "$work/upgrade" --set "$minimum,compression.existingSecret=trained" \
+	--set-json 'secret={"data": {"values.dict": "AAAA"}}' >"$work/output"
+grep -qF "vegadb/dictionary: $(printf AAAA | sha256sum | cut -d' ' -f1)" "$work/output" ||
+	fail "a new dictionary would not restart the pods"
+
+refuses compression.dictionaryKey=a/b dictionaryKey
 refuses resources.limit.memory=1Gi limit
 refuses networkPolicy.enable=true enable
 refuses auth.existingSecret= 'set auth.existingSecret'

@@ -10,7 +10,7 @@ func Common(c *Server) map[string]string {
 	// These rows are bound to c. Setting.Get would build the rows again for each value, which is too slow for
 	// every status report.
 	for _, s := range slices.Concat(dataSettings(c), logSettings(c), limitSettings(c)) {
-		if s.Name != "data-dir" && s.Name != "partitions" {
+		if s.Name != "data-dir" && s.Name != "partitions" && s.Name != "compression-dictionary" {
 			common[s.Name] = s.value.String()
 		}
 	}

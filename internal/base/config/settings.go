@@ -182,9 +182,16 @@ func dataSettings(c *Server) []*Setting {
 			value: enumValue{&c.Eviction, EvictionPolicies(), nil},
 		},
 		{
-			Name:  "compression",
+			Name: "compression", Example: "true",
 			Help:  "compress values in memory, which saves memory and costs CPU time",
 			value: boolValue{&c.Compression},
+		},
+		{
+			Name: "compression-dictionary", Example: "/etc/vegadb/values.dict",
+			Help: "file from 'vega-client dictionary' that improves compression; turns compression on",
+			Detail: "It is read at startup. If it is missing or corrupt, the node uses the copy in its data " +
+				"directory. See [compression](compression.md).",
+			value: stringValue{&c.Dictionary, "file"},
 		},
 		{
 			Name: "keyspace-events", Redis: "notify-keyspace-events", Example: "KEA", Runtime: true,

@@ -123,6 +123,7 @@ func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 		f.status.Nodes[0].State, f.status.Nodes[1].Version = wire.NodeDraining, "0.5.0"
 		f.status.Nodes[0].Settings = map[string]string{"fsync": "always", "max-value-bytes": "64MiB"}
 		f.status.Nodes[1].Settings = map[string]string{"fsync": "everysec", "max-value-bytes": "64MiB"}
+		f.status.Nodes[1].Settings["compression"] = "using no dictionary" // the other node is too old to report it
 		f.status.Nodes[0].ClockJumps = 2
 		f.status.Nodes[0].Admission = wire.AdmitSecret
 		f.status.Nodes[1].Joined = 1
@@ -131,6 +132,7 @@ func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 			BytesTotal: 27 << 20, BytesPerSecond: 4 << 20, SecondsLeft: 4}, {Partition: 5, To: nodeB, Step: wire.MoveLearner, SecondsLeft: -1}}
 	})
 	for _, text := range []string{"is healthy", "node db1 is draining: 8 replicas left", "placement is paused", "2 replicas on the way",
+		"compression is off on 1 node, using no dictionary on 1 node",
 		"the clock of node db1 has jumped 2 times since the node started", "accepts any other node without a proof: give the cluster a secret", "joined", " ago",
 		"nodes run different versions: 0.4.0 on 2 nodes, 0.5.0 on 1 node", "nodes have different settings: fsync is always on 1 node, everysec on 1 node", "5 replicas wanted of each partition, but the cluster has only 2 nodes",
 		"3  db1   db3  catching-up  ███░░░░░  45 %  12.0 MiB of 27.0 MiB  4.0 MiB/s    4s",

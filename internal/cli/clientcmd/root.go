@@ -84,7 +84,10 @@ the lines of standard input as commands.`,
 			a.leadCommand(), a.benchCommand(), a.checkCommand(),
 		},
 		groupBackup: {a.backupCommand(), a.restoreCommand(), a.historyCommand(), a.undoCommand()},
-		groupServer: {a.clusterCommand(), a.memoryCommand(), a.slowCommand(), a.versionCommand(), a.licensesCommand()},
+		groupServer: {
+			a.clusterCommand(), a.memoryCommand(), a.dictionaryCommand(), a.slowCommand(), a.versionCommand(),
+			a.licensesCommand(),
+		},
 	} {
 		for _, c := range commands {
 			c.GroupID = group

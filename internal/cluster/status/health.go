@@ -253,6 +253,9 @@ func (h *Health) judgeNodes(v *View) {
 			h.Indexing = true
 			h.note("node %s is building the search index %s", n.Name, index)
 		}
+		if n.DictionaryProblem != "" {
+			h.note("node %s %s", n.Name, n.DictionaryProblem)
+		}
 		if n.ClockJumps > 0 {
 			h.note("the clock of node %s has jumped %s since the node started; its log says when",
 				n.Name, CountOf(n.ClockJumps, "time"))

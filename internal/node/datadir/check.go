@@ -216,7 +216,7 @@ func (in *inspection) unknownFiles() error {
 	ours := []string{
 		manifestFile, lockFile, watermarksFile, logDir, snapshotsDir, sideloadDir, changeLogDir,
 		damagedDir, redisFile, usersFile, operatorFile, StartsFile, JoiningFile, PowerFile, haltedFile,
-		IndexesFile,
+		IndexesFile, dictionaryFile,
 	}
 	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {
 		in.note(in.file(usersFile), "damaged; no data is lost, but an edit of the users file needs ACL LOAD")

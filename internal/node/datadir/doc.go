@@ -13,6 +13,7 @@
 //	HALTED        the groups whose replicas have halted, if there are any ([Dir.MarkHalted])
 //	POWER         with a weak fsync policy: whether the log may have an unsynced end, and the last power cut
 //	OPERATOR      the password of the user node-operator, new at each start
+//	DICTIONARY    a copy of the compression dictionary, if one is configured ([Dir.KeepDictionary])
 //	log/          the log's segments (package wal)
 //	snapshots/    snapshot files (package snapshot)
 //	history/      the files of the change log (package recorder)

@@ -50,6 +50,8 @@ type Cluster struct {
 	Settings     func() map[string]string // the settings that should be equal on all nodes
 	UsersProblem func() string
 
+	DictionaryProblem string // see wire.NodeStatus
+
 	lacks atomic.Pointer[string] // the last result of AwaitReplicas; nil: none yet
 }
 

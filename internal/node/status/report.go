@@ -61,6 +61,7 @@ func (c *Collector) Report() Report {
 	if k.UsersProblem != nil {
 		node.UsersProblem = k.UsersProblem()
 	}
+	node.DictionaryProblem = k.DictionaryProblem
 	node.Starting = c.Starting()
 	node.Loading = k.Receiver.Loading()
 	r.Starters = map[string]float64{}

@@ -66,6 +66,7 @@ type Node struct {
 	WatchBytes       int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory of the changes kept for watches, at most 8 MiB for each partition."`
 	Unusable         map[string]int64 `json:"safety_net_unusable,omitempty" metric:"safety_net_unusable net" help:"1 while this node cannot do its part of a safety net that is switched on: undo, archive or standby. vega-client cluster status says why."`
 	UsersFileRefused bool             `json:"users_file_refused" metric:"users_file_refused" help:"1 while this node has not applied its edited users file or requirepass. vega-client cluster status says why."`
+	DictionaryUnread bool             `json:"dictionary_unreadable" metric:"compression_dictionary_unreadable" help:"1 if this node could not read its compression-dictionary at startup, and uses a fallback. Its log says why."`
 	StandbyLag       *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Only on a standby: it has all writes that its source has acknowledged this long ago. Until a follower reports, the time since the node's start."`
 }
 

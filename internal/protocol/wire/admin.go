@@ -301,6 +301,9 @@ type NodeStatus struct {
 	NewerProtocol int `json:"newer_protocol,omitempty"`
 	// UsersProblem says why the node has not applied its edited users file, or accepts no login.
 	UsersProblem string `json:"users_problem,omitempty"`
+	// DictionaryProblem says why the node does not use its configured compression dictionary, and what it does
+	// instead. The node is the subject of the phrase.
+	DictionaryProblem string `json:"dictionary_problem,omitempty"`
 	// Starting is set until the node has passed its first check of readiness.
 	Starting bool `json:"starting,omitempty"`
 	// Indexes has the state of each search index, such as IndexComplete, under "database/name".

@@ -31,6 +31,11 @@ func (b *Backup) load(ctx context.Context, f *File, sink snapshot.Sink) error {
 	if err != nil {
 		return err
 	}
+	return loadFile(ctx, in, &b.Manifest, f, sink)
+}
+
+// loadFile passes the entries of the file f of m, which is open as in, to sink. It closes in.
+func loadFile(ctx context.Context, in snapshot.File, m *Manifest, f *File, sink snapshot.Sink) error {
 	known := func(entries []store.Entry) error {
 		for i := range entries {
 			if kind := entries[i].Kind; types.Table().TypeOf(kind) == nil {
@@ -42,8 +47,8 @@ func (b *Backup) load(ctx context.Context, f *File, sink snapshot.Sink) error {
 		}
 		return sink(entries)
 	}
-	_, err = snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
-		return known, checkMeta(in.Name(), &s, &b.Manifest, f)
+	_, err := snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
+		return known, checkMeta(in.Name(), &s, m, f)
 	})
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
@@ -26,6 +27,20 @@ func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*
 			return each(e)
 		})
 	})
+}
+
+// ScanParts is like Scan, but passes on entries in the form that store.Table.Load takes. It never holds a whole large
+// collection in memory.
+func ScanParts(ctx context.Context, db Cluster, sink snapshot.Sink) error {
+	t := newTaker(db, nil, Options{})
+	passed := false
+	_, err := t.scanAll(ctx, &passed, func(ctx context.Context, in snapshot.File, f *File) error {
+		return loadFile(ctx, in, t.m, f, func(entries []store.Entry) error {
+			passed = true
+			return sink(entries)
+		})
+	})
+	return err
 }
 
 // readFile reads the file f of a backup, which is open as in, and closes it.

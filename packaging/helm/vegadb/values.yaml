@@ -78,6 +78,14 @@ resources:
   requests: {cpu: 250m}
   limits: {memory: 1Gi}
 
+# Compresses values in memory. See docs/compression.md.
+compression:
+  enabled: false
+  # A Secret with a file from `vega-client dictionary`. It turns compression on. After you change the Secret,
+  # `helm upgrade` restarts the pods. `helm template` cannot see that change, so give the new Secret a new name.
+  existingSecret: ""
+  dictionaryKey: values.dict
+
 # Each node's volume for the log, snapshots and undo. Allow ten times the memory limit.
 # Kubernetes refuses later changes of these values: resize the claims themselves instead.
 dataStorage:
@@ -144,7 +152,7 @@ podLabels: {}
 podAnnotations: {}
 affinity: {}
 priorityClassName: ""
-# In the formats of a pod's spec. The volume names data, secrets and scratch are taken.
+# In the formats of a pod's spec. The volume names data, secrets, dictionary and scratch are taken.
 extraContainers: []
 extraInitContainers: []
 extraVolumes: []

@@ -1,8 +1,14 @@
+{{/* An upgrade from an older chart with --reuse-values lacks the default. */}}
+{{- define "vegadb.dictionaryKey" -}}
+{{- .Values.compression.dictionaryKey | default "values.dict" -}}
+{{- end -}}
+
 {{- define "vegadb.serverPod" -}}
 {{- $name := include "vegadb.name" . -}}
 {{- $host := printf "$(POD).%s-nodes.$(NAMESPACE).svc" $name -}}
 {{- $port := .Values.service.port -}}
 {{- $tls := .Values.tls -}}
+{{- $compression := .Values.compression | default dict -}}
 {{- $adminTLS := and $tls.enabled .Values.metrics.serviceMonitor.enabled -}}
 {{- $scheme := $adminTLS | ternary "HTTPS" "HTTP" -}}
 {{- $byZone := eq .Values.topologySpread.topologyKey "topology.kubernetes.io/zone" -}}
@@ -69,6 +75,12 @@ containers:
       - --sentinel-addr=0.0.0.0:{{ .Values.sentinel.port }}
       - --sentinel-names={{ .Values.sentinel.masterSet }}
       {{- end }}
+      {{- if or $compression.enabled $compression.existingSecret }}
+      - --compression=true
+      {{- end }}
+      {{- if $compression.existingSecret }}
+      - --compression-dictionary=/dictionary/{{ include "vegadb.dictionaryKey" . }}
+      {{- end }}
       - --log-format=json
       {{- range .Values.extraArgs }}
       - {{ quote . }}
@@ -111,6 +123,9 @@ containers:
       - {name: data, mountPath: /data}
       - {name: secrets, mountPath: /secrets, readOnly: true}
       - {name: scratch, mountPath: /tmp} # for vega-client in `kubectl exec`
+      {{- if $compression.existingSecret }}
+      - {name: dictionary, mountPath: /dictionary, readOnly: true}
+      {{- end }}
       {{- with .Values.extraVolumeMounts }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
@@ -119,6 +134,10 @@ containers:
   {{- end }}
 volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 2 }}
   - {name: scratch, emptyDir: {}}
+  {{- with $compression.existingSecret }}
+  # Without the Secret, the pod still starts, and uses the copy on its data volume.
+  - {name: dictionary, secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}}
+  {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -128,6 +147,13 @@ volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 2 }}
 {{- $pod := include "vegadb.serverPod" . -}}
 {{- $labels := merge (include "vegadb.selector" . | fromYaml) (.Values.podLabels | default dict) (include "vegadb.labels" . | fromYaml) -}}
 {{- $annotations := merge (dict) (.Values.podAnnotations | default dict) -}}
+{{- with (.Values.compression | default dict).existingSecret -}}
+  {{- /* A node reads its dictionary only at startup, so a new one must restart the pods. */ -}}
+  {{- $secret := lookup "v1" "Secret" (include "vegadb.namespace" $) . -}}
+  {{- with dig "data" (include "vegadb.dictionaryKey" $) "" $secret -}}
+    {{- $_ := set $annotations "vegadb/dictionary" (sha256sum .) -}}
+  {{- end -}}
+{{- end -}}
 {{- if include "vegadb.connected" . -}}
   {{- /* The checksum tells the next upgrade which pods it would restart. */ -}}
   {{- $checksum := list $labels $annotations (fromYaml $pod) | toJson | sha256sum -}}

@@ -1,0 +1,97 @@
+package compression
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
+
+const (
+	// MinDictionaryBytes and MaxDictionaryBytes limit the content of a dictionary.
+	MinDictionaryBytes = s2.MinDictSize
+	MaxDictionaryBytes = s2.MaxDictSize
+
+	dictionaryMagic   = "VegaDict"
+	dictionaryVersion = 1
+	headerBytes       = len(dictionaryMagic) + 4
+	framingBytes      = headerBytes + sha256.Size
+)
+
+// A Dictionary holds byte sequences that many values share, so that a compressed value can refer to them instead of
+// storing them. It is immutable. Its file has this layout:
+//
+//	0   8  magic "VegaDict"
+//	8   4  format version, 1, little-endian
+//	12  n  content, 16 bytes to 64 KiB
+//	…  32  SHA-256 of all preceding bytes
+//
+// Future versions keep the magic, the version and the checksum in these places, so that a newer file can be told
+// from a corrupt one.
+type Dictionary struct {
+	file []byte
+}
+
+// NewDictionary returns a dictionary with a copy of content. The encoder finds the end of the content most reliably,
+// so the most useful bytes belong there.
+func NewDictionary(content []byte) (*Dictionary, error) {
+	file := binary.LittleEndian.AppendUint32([]byte(dictionaryMagic), dictionaryVersion)
+	file = append(file, content...)
+	sum := sha256.Sum256(file)
+	return parseDictionary(append(file, sum[:]...))
+}
+
+// ReadDictionary reads and verifies a dictionary file. Errors name the file.
+func ReadDictionary(fs vfs.FS, path string) (*Dictionary, error) {
+	f, err := fs.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	const readLimit = 1 << 20 // far above any valid file
+	file, err := io.ReadAll(io.NewSectionReader(f, 0, readLimit))
+	if err != nil {
+		return nil, err
+	}
+	d, err := parseDictionary(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return d, nil
+}
+
+func parseDictionary(file []byte) (*Dictionary, error) {
+	if !bytes.HasPrefix(file, []byte(dictionaryMagic)) {
+		return nil, errors.New("not a dictionary file that 'vega-client dictionary' has written")
+	}
+	end := len(file) - sha256.Size
+	if end < headerBytes || sha256.Sum256(file[:end]) != [sha256.Size]byte(file[end:]) {
+		return nil, errors.New("the dictionary is corrupt or truncated: its checksum does not match")
+	}
+	if version := binary.LittleEndian.Uint32(file[len(dictionaryMagic):]); version != dictionaryVersion {
+		return nil, fmt.Errorf("the dictionary has format version %d, which needs a newer release of VegaDB", version)
+	}
+	if n := len(file) - framingBytes; n < MinDictionaryBytes || n > MaxDictionaryBytes {
+		return nil, fmt.Errorf("the dictionary has %d bytes, but must have %d to %d",
+			n, MinDictionaryBytes, MaxDictionaryBytes)
+	}
+	return &Dictionary{file: file}, nil
+}
+
+// File returns the bytes of the dictionary's file. The caller must not change them.
+func (d *Dictionary) File() []byte { return d.file }
+
+// ID returns the first 12 hexadecimal digits of the checksum, which identify the content.
+func (d *Dictionary) ID() string { return hex.EncodeToString(d.file[len(d.file)-sha256.Size:][:6]) }
+
+// Codec returns a codec that uses the dictionary.
+func (d *Dictionary) Codec() *Codec {
+	return &Codec{dict: s2.MakeDict(d.file[headerBytes:len(d.file)-sha256.Size], nil)}
+}

@@ -1,0 +1,204 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/dictionary"
+)
+
+func (a *app) dictionaryCommand() *cobra.Command {
+	var from string
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "dictionary [FILE]",
+		Short: "Estimate what compression would save, and train a dictionary",
+		Long: `Train a compression dictionary on a sample of all databases, and print how much memory the
+data needs without compression, with compression, and with the dictionary. The dictionary is
+evaluated on values that were not used to train it. Nothing changes on the servers.
+
+With FILE, also write the dictionary, for vega-server --compression-dictionary FILE. If a
+dictionary would not help, or FILE exists, nothing is written and the exit code is 4.
+
+A dictionary contains fragments of your data, so only its owner can read the file. The command
+reads all data as a backup does, and needs the same permissions. With --from it needs no server.`,
+		Example: `  vega-client dictionary                      only print the estimate
+  vega-client dictionary values.dict
+  vega-client dictionary values.dict --from /backups/2030-01-31
+  vega-client --json dictionary | jq .with_dictionary_bytes`,
+		Args: between(0, "FILE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := localPaths(args...); err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("from") && from == "" {
+				return usagef("--from is empty")
+			}
+			file := ""
+			if len(args) > 0 {
+				file = args[0]
+				if err := checkDictionaryFile(file, force); err != nil {
+					return err
+				}
+			}
+			report, err := a.trainDictionary(cmd.Context(), from)
+			if err != nil {
+				return err
+			}
+			return a.finishDictionary(report, file, force)
+		},
+	}
+	cmd.Flags().StringVar(&from, "from", "", "read the backup or the .snap file at `PATH` instead of a server")
+	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
+	return cmd
+}
+
+// checkDictionaryFile returns an error if a dictionary should not be written to path.
+func checkDictionaryFile(path string, force bool) error {
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		_, err = os.Stat(filepath.Dir(path))
+	case err == nil && !info.Mode().IsRegular():
+		return usagef("%s is not a regular file", path)
+	case err == nil && !force:
+		return refused(path+" already exists", "choose another name, or replace it with --force")
+	}
+	return err
+}
+
+func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Report, error) {
+	sample := dictionary.NewSample(dictionary.SampleBytes)
+	var bytesRead atomic.Int64
+	line := a.statusLine()
+	stop := line.update(func(elapsed time.Duration) string {
+		n := bytesRead.Load()
+		return fmt.Sprintf("sampling: %s read, %s/s", byteSize(n), byteSize(float64(n)/max(elapsed.Seconds(), 0.001)))
+	})
+	err := a.readEntries(ctx, from, snapshot.Each(func(e *store.Entry) error {
+		sample.Add(e)
+		bytesRead.Add(int64(len(e.Key) + len(e.Value)))
+		return ctx.Err()
+	}))
+	stop()
+	if errors.Is(err, snapshot.ErrCorrupt) {
+		return nil, checkFailed(err.Error(), "use another backup or snapshot")
+	}
+	if err != nil {
+		return nil, err
+	}
+	line.show("training the dictionary")
+	defer line.wipe()
+	return sample.Train(ctx)
+}
+
+// readEntries passes all entries of a snapshot file or a backup to sink, or those of the server if from is empty.
+func (a *app) readEntries(ctx context.Context, from string, sink snapshot.Sink) error {
+	if from == "" {
+		db, err := a.db(ctx)
+		if err != nil {
+			return err
+		}
+		return backup.ScanParts(ctx, db, sink)
+	}
+	if info, err := os.Stat(from); err == nil && !info.IsDir() {
+		if filepath.Ext(from) != ".snap" {
+			return usagef("%s is neither a backup directory nor a .snap file of VegaDB", from)
+		}
+		file, err := vfs.OS().Open(from)
+		if err == nil {
+			_, err = snapshot.LoadFile(file, func(snapshot.Meta) (snapshot.Sink, error) { return sink, nil })
+		}
+		return err
+	}
+	b, err := a.openBackup(ctx, from)
+	if err != nil {
+		return err
+	}
+	return b.Load(ctx, 1, func() snapshot.Sink { return sink }, func(int64) {})
+}
+
+// finishDictionary writes the dictionary to file, unless that is empty, and prints the report.
+func (a *app) finishDictionary(r *dictionary.Report, file string, force bool) error {
+	result := struct {
+		*dictionary.Report
+		Advice string `json:"advice"`
+		File   string `json:"file,omitempty"`
+		ID     string `json:"id,omitempty"`
+	}{Report: r, Advice: compressionAdvice(r)}
+	var err error
+	switch {
+	case file == "":
+	case r.Dictionary == nil:
+		err = refused(file+" was not written, because a dictionary would not help", "")
+	default:
+		err = checkDictionaryFile(file, force) // again, because reading the data may have taken minutes
+		if err == nil {
+			err = vfs.ReplaceOSFile(file, r.Dictionary.File(), 0o600)
+		}
+		if err == nil {
+			result.File = file
+			result.ID = r.Dictionary.ID()
+			result.Advice = fmt.Sprintf("Wrote dictionary %s to %s. It contains fragments of your data.\n"+
+				"To use it, restart each node with --compression-dictionary %[2]s", result.ID, file)
+		}
+	}
+	return errors.Join(err, a.printEither(estimateTable(a.layout(), r)+result.Advice+"\n", result))
+}
+
+func compressionAdvice(r *dictionary.Report) string {
+	const fewValues = 100
+	switch {
+	case r.Keys == 0:
+		return "There is no data. Load some typical data first."
+	case r.Dictionary != nil:
+		return "To save the dictionary, run this command again with a file name."
+	case r.Compressed < r.Plain-r.Plain/20:
+		return "Use --compression. A dictionary would not save more on this data."
+	case r.TrainingValues < fewValues:
+		return "There are too few values of 96 bytes to 256 KiB to train a dictionary. Other values are not compressed."
+	}
+	return "This data does not compress well. Leave compression off."
+}
+
+func estimateTable(l layout, r *dictionary.Report) string {
+	if r.Keys == 0 {
+		return ""
+	}
+	var rows [][]cell
+	add := func(name, kind string, e dictionary.Estimate) {
+		withSaving := func(n int64) string {
+			return fmt.Sprintf("%s %3d %%", byteSize(n), (100*n+e.Plain/2)/max(e.Plain, 1))
+		}
+		rows = append(rows, plainCells(name, kind, status.Thousands(e.Keys), byteSize(e.Plain),
+			withSaving(e.Compressed), withSaving(e.WithDictionary)))
+	}
+	for _, g := range r.Groups {
+		name := "(other keys)"
+		if g.Prefix != "" {
+			name = resp.OneLine(g.Prefix)
+		}
+		add(name, g.Type, g.Estimate)
+	}
+	add("total", "", r.Estimate)
+	best := min(r.Compressed, r.WithDictionary, r.Plain)
+	headline := fmt.Sprintf("Compression would save about %s of %s (%d %%) in each replica.",
+		byteSize(r.Plain-best), byteSize(r.Plain), (100*(r.Plain-best)+r.Plain/2)/max(r.Plain, 1))
+	return l.style.bold(headline) + "\n\n" + l.table([]column{
+		flexible("prefix", 10), leftAligned("type"), {head: "keys"},
+		{head: "plain"}, {head: "compressed"}, {head: "with dictionary"},
+	}, rows) + "\n"
+}

@@ -1,0 +1,69 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		file := filepath.Join(dir, "values.dict")
+		_, w := serveCluster(t, 3)
+		w.run(t, "dictionary").want(t, exitOK, "~There is no data", "")
+		w.run(t, "set", "counter", "1").want(t, exitOK, "OK\n", "")
+		w.run(t, "dictionary", file).want(t, exitCondition, "~too few values", "~was not written")
+
+		mset := []string{"mset"}
+		for i := range 500 {
+			mset = append(mset, fmt.Sprint("order:", i), fmt.Sprintf(`{"id":%d,"status":"paid","currency":"EUR",`+
+				`"requires_shipping":true,"discount":null,"note":"leave it at the door"}`, i))
+		}
+		w.run(t, mset...).want(t, exitOK, "OK\n", "")
+		w.run(t, "dictionary").want(t, exitOK, "~order:", "")
+		w.run(t, "dictionary", file).want(t, exitOK, "~Wrote dictionary", "")
+		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("Stat(%s) = %v, %v, want mode 0600", file, info, err)
+		}
+		w.run(t, "dictionary", file).want(t, exitCondition, "", "~--force")
+
+		backup := filepath.Join(dir, "backup")
+		w.run(t, "backup", backup)
+		offline := world{flags: []string{"--json", "dictionary", "--from"}}
+		offline.run(t, backup, file, "--force").want(t, exitOK, `~{"keys":501,`, "")
+		snap := filepath.Join(backup, "partition-00000.snap")
+		offline.run(t, snap).want(t, exitOK, `~"prefix":"order:"`, "")
+		if err := os.Truncate(snap, 300); err != nil {
+			t.Fatal(err)
+		}
+		offline.run(t, backup).want(t, exitCheck, "", "~partition-00000.snap")
+
+		c := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Dictionary = file })
+		w.env["VEGA_ADDR"] = strings.Join(c.Addrs(), ",")
+		restartWithout := func(path string) (status string) {
+			err := errors.Join(os.Remove(path), c.Stop(t.Context(), 2))
+			_, restartErr := c.Restart(2)
+			if err := errors.Join(err, restartErr, c.WaitSettled(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			return w.run(t, "cluster", "status").out
+		}
+		if out := restartWithout(file); !strings.Contains(out, "uses the copy") || strings.Contains(out, "different") {
+			t.Errorf("cluster status = %s, want a fallback and equal settings", out)
+		}
+		out := restartWithout(filepath.Join(c.Nodes()[2].Settings().DataDir, "DICTIONARY"))
+		if !strings.Contains(out, "on 2 nodes, using no dictionary on 1 node") {
+			t.Errorf("cluster status = %s, want different dictionaries", out)
+		}
+	})
+}

@@ -1,0 +1,121 @@
+//go:build integration || long
+
+package node
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+)
+
+const dictionaryCopyPath = "data/DICTIONARY"
+
+// dictionaryOptions returns options with the dictionary files "a" and "b", and the ID of each.
+func dictionaryOptions(t *testing.T, disk vfs.FS) (Options, map[string]string) {
+	o := smallOptions(disk, wal.Always)
+	o.SettingsFS = vfs.NewMem()
+	ids := map[string]string{}
+	for _, name := range []string{"a", "b"} {
+		d, _ := compression.NewDictionary([]byte(strings.Repeat(name, 1000)))
+		if err := vfs.ReplaceFile(o.SettingsFS, name, string(d.File())); err != nil {
+			t.Fatal(err)
+		}
+		ids[name] = d.ID()
+	}
+	return o, ids
+}
+
+func TestDictionary_FallsBackToItsCopy(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		o, ids := dictionaryOptions(t, disk)
+		corrupt := func(fs vfs.FS, path string) func() {
+			return func() { _ = vfs.ReplaceFile(fs, path, "VegaDict") }
+		}
+		for i, step := range []struct {
+			before     func()
+			file       string
+			uses, kept string // the names of dictionaries
+			problem    string
+		}{
+			{file: "missing", problem: "without a dictionary"},
+			{file: "a", uses: "a", kept: "a"},
+			{file: "missing", uses: "a", kept: "a", problem: "uses the copy"},
+			{before: corrupt(o.SettingsFS, "c"), file: "c", uses: "a", kept: "a", problem: "corrupt"},
+			{file: "b", uses: "b", kept: "b"},
+			{before: corrupt(disk, dictionaryCopyPath), file: "missing", problem: "without a dictionary"},
+			{file: "b", uses: "b", kept: "b"},
+			{before: corrupt(disk, dictionaryCopyPath+".tmp")},
+		} {
+			if step.before != nil {
+				step.before()
+			}
+			o.DictionaryFile = step.file
+			n := open(t, o)
+			closeNode(t, n)
+			uses, _ := strings.CutPrefix(n.Compression(), "using dictionary ")
+			if n.dictionary == nil {
+				uses = ""
+			}
+			kept := ""
+			if d, err := compression.ReadDictionary(disk, dictionaryCopyPath); err == nil {
+				kept = d.ID()
+			}
+			if uses != ids[step.uses] || kept != ids[step.kept] || n.set.Memory.Compresses() != (step.file != "") {
+				t.Errorf("step %d: compression is %s and the copy is %q, want %+v", i, n.Compression(), kept, step)
+			}
+			if got := n.dictionaryProblem; !strings.Contains(got, step.problem) || (got == "") != (step.problem == "") {
+				t.Errorf("step %d: the problem is %q, want %q", i, got, step.problem)
+			}
+		}
+		if names, _ := disk.List("data"); strings.Contains(strings.Join(names, " "), "DICTIONARY") {
+			t.Errorf("without the setting, the directory has %v, want no dictionary", names)
+		}
+
+		o.DictionaryFile = "a"
+		closeNode(t, open(t, o))
+		disk.SetLimit(disk.Used())
+		o.DictionaryFile = "b"
+		closeNode(t, open(t, o))
+		if d, err := compression.ReadDictionary(disk, dictionaryCopyPath); err == nil && d.ID() == ids["a"] {
+			t.Error("the old copy has survived on a full disk")
+		}
+	})
+}
+
+func TestDictionary_IsKeptIfTheDataDoesNotFitWithoutIt(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o, ids := dictionaryOptions(t, vfs.NewMem())
+		o.Partitions = 2
+		o.LogSegmentBytes = 1 << 20
+		o.DictionaryFile = "a"
+		n := open(t, o)
+		pushBacklog(firstBacklog, submitTo(t, n))
+		closeNode(t, n)
+
+		o.Budget = budgetWith(backlogBytes / 2)
+		o.DictionaryFile = ""
+		n, err := Open(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = n.Load(t.Context())
+		closeNode(t, n)
+		if !errors.Is(err, ErrDataDoesNotFit) || !strings.Contains(err.Error(), dictionaryCopyPath) {
+			t.Fatalf("Load() = %v, want ErrDataDoesNotFit with the path of the copy", err)
+		}
+
+		o.SettingsFS = o.FS
+		o.DictionaryFile = dictionaryCopyPath
+		n = open(t, o)
+		defer closeNode(t, n)
+		if got := lengths(n)[firstBacklog]; got != backlogBytes/jobBytes || n.dictionary.ID() != ids["a"] {
+			t.Errorf("after following the advice, compression is %s and the list has %d jobs", n.Compression(), got)
+		}
+	})
+}

@@ -1,0 +1,107 @@
+package dictionary
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+func session(random *rand.Rand) []byte {
+	return fmt.Appendf(nil, `{"cookie":{"originalMaxAge":86400000,"secure":true,"httpOnly":true,"path":"/"},`+
+		`"csrfSecret":"%016x","passport":{"user":%d}}`, random.Uint64(), random.Uint32())
+}
+
+func TestTrain_UsesOnlyRunsThatEnoughValuesShare(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var values [][]byte
+	add := func(n int, text string) {
+		for range n {
+			values = append(values, fmt.Appendf(nil, "%x%s%x", random.Uint64(), text, random.Uint64()))
+		}
+	}
+	add(MinValues, "a phrase that just enough values share")
+	add(MinValues-1, "SECRET-OF-SEVEN-VALUES")
+	add(1, string(bytes.Repeat([]byte("REPEATED-IN-ONE-VALUE"), 20)))
+	// Every gram of this address is frequent, but the address is not.
+	add(1, "<margaret.hamilton@example.org>")
+	add(50, "<margaret.hamilton")
+	add(50, ".hamilton@example.org>")
+
+	content, err := train(t.Context(), values)
+	if err != nil || !bytes.Contains(content, []byte("a phrase that just enough values share")) {
+		t.Fatalf("train() = %q, %v, want the shared phrase", content, err)
+	}
+	for _, rare := range []string{"SECRET", "REPEATED", "margaret.hamilton@"} {
+		if bytes.Contains(content, []byte(rare)) {
+			t.Errorf("train() = %q, want it without %q", content, rare)
+		}
+	}
+}
+
+func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var entries []store.Entry
+	for i := range 20_000 {
+		noise := make([]byte, 100)
+		for j := range noise {
+			noise[j] = byte(random.Uint32())
+		}
+		entries = append(entries,
+			store.Entry{Key: fmt.Append(nil, "session:", i), Value: session(random)},
+			store.Entry{Key: fmt.Append(nil, "noise:", i), Value: noise},
+			store.Entry{Key: fmt.Append(nil, i, ":counter"), Value: []byte("1")})
+	}
+	entries = append(entries, store.Entry{Key: []byte("huge"), Value: make([]byte, 1<<20)})
+	for i := range 80 {
+		part := store.Entry{Key: []byte("queue"), Kind: store.KindList, Part: min(store.FirstPart+uint8(i), store.NextPart)}
+		for range 400 {
+			part.Value = varint.AppendBytes(part.Value, session(random))
+		}
+		entries = append(entries, part)
+	}
+
+	const limit = 4 << 20
+	sample := NewSample(limit)
+	for i := range entries {
+		sample.Add(&entries[i])
+	}
+	if sample.bytes > limit || len(sample.entries) > len(entries)/2 {
+		t.Errorf("the sample has %d entries and %d bytes, want at most %d bytes", len(sample.entries), sample.bytes, limit)
+	}
+	r, err := sample.Train(t.Context())
+	if err != nil || r.Dictionary == nil || r.Keys != 60_002 || len(r.Groups) != 4 {
+		t.Fatalf("Train() = %+v, %v, want a dictionary, 60002 keys and 4 groups", r, err)
+	}
+	for codec, predicted := range map[*compression.Codec]int64{
+		nil: r.Plain, compression.New(): r.Compressed, r.Dictionary.Codec(): r.WithDictionary,
+	} {
+		table := store.New(store.Options{Memory: store.NewMemory(0).Compressing(codec)})
+		defer table.Close()
+		if err := table.LoadAll(entries); err != nil {
+			t.Fatal(err)
+		}
+		if actual := table.Stats().Data; math.Abs(float64(predicted)/float64(actual)-1) > 0.05 {
+			t.Errorf("predicted %d bytes, but the data needs %d; the report is %+v", predicted, actual, r)
+		}
+	}
+}
+
+// Each value occurs exactly MinValues times. Training on the whole sample would put it into the dictionary, and claim a
+// saving that new values would not get.
+func TestSample_DoesNotEvaluateOnItsTrainingValues(t *testing.T) {
+	sample := NewSample(SampleBytes)
+	for i := range 100 * MinValues {
+		value := make([]byte, 200)
+		_, _ = rand.NewChaCha8([32]byte{byte(i / MinValues)}).Read(value)
+		sample.Add(&store.Entry{Key: fmt.Append(nil, "k:", i), Value: value})
+	}
+	if r, err := sample.Train(t.Context()); err != nil || r.Dictionary != nil {
+		t.Errorf("Train() = %+v, %v, want no dictionary", r, err)
+	}
+}

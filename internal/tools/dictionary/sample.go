@@ -1,0 +1,143 @@
+package dictionary
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"unsafe"
+
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+const (
+	// SampleBytes is the usual limit of a sample: about 200 times the size of a dictionary.
+	SampleBytes = 12 << 20
+
+	maxGroups      = 1000
+	maxPrefixBytes = 40
+
+	// An entry above maxEntryBytes consists mostly of one value that is too long to be compressed.
+	maxEntryBytes = compression.MaxValueBytes + 64<<10
+)
+
+// A Sample is a uniform random sample of entries, with exact totals for all entries. The same entries in the same
+// order give the same sample. It is not safe for concurrent use.
+type Sample struct {
+	random      *rand.Rand
+	probability float64
+	entries     []sampled // in order of arrival
+	bytes       int       // the memory of entries
+	limit       int
+	groups      map[groupName]*totals
+}
+
+type sampled struct {
+	store.Entry
+	group groupName
+	draw  float64 // the entry stays in the sample while this is below the probability
+}
+
+func (e *sampled) memory() int { return int(unsafe.Sizeof(*e)) + len(e.Key) + len(e.Value) }
+
+// A groupName identifies the keys that have the same type and prefix. The empty prefix stands for all other keys.
+type groupName struct {
+	kind   uint8
+	prefix string
+}
+
+type totals struct {
+	keys      int64
+	bytes     int64 // the sum of weight over the entries that could have been sampled
+	oversized int64 // the memory of the other entries
+}
+
+// weight is roughly proportional to the uncompressed memory of an entry.
+func weight(e *store.Entry) int64 {
+	const overhead = 24
+	return int64(overhead + len(e.Key) + len(e.Value))
+}
+
+// NewSample returns an empty sample that holds at most limit bytes.
+func NewSample(limit int) *Sample {
+	return &Sample{random: rand.New(rand.NewPCG(1, 1)), probability: 1, limit: limit, groups: map[groupName]*totals{}}
+}
+
+// Add counts an entry of a snapshot, and may keep a copy. The parts of a collection must arrive consecutively.
+func (s *Sample) Add(e *store.Entry) {
+	if database.IsIndexKey(e.Key) {
+		return
+	}
+	name := s.groupOf(e)
+	group := s.groups[name]
+	if e.Part != store.NextPart {
+		group.keys++
+	}
+	if len(e.Value) > maxEntryBytes {
+		group.oversized += weight(e)
+		return
+	}
+	group.bytes += weight(e)
+	draw := s.random.Float64()
+	if draw >= s.probability {
+		return
+	}
+	kept := sampled{Entry: *e, group: name, draw: draw}
+	kept.Key = bytes.Clone(e.Key)
+	kept.Value = bytes.Clone(e.Value)
+	s.entries = append(s.entries, kept)
+	s.bytes += kept.memory()
+	for s.bytes > s.limit {
+		s.probability *= 0.9
+		s.entries = slices.DeleteFunc(s.entries, func(e sampled) bool {
+			if e.draw < s.probability {
+				return false
+			}
+			s.bytes -= e.memory()
+			return true
+		})
+	}
+}
+
+// groupOf returns the group of an entry, and creates it if necessary. The prefix ends at the first separator.
+func (s *Sample) groupOf(e *store.Entry) groupName {
+	_, key := database.Split(e.Key)
+	key = key[:min(len(key), maxPrefixBytes)]
+	if end := bytes.IndexAny(key, keystats.DefaultSeparators); end >= 0 {
+		key = key[:end+1]
+	} else if e.Part == store.Whole {
+		key = nil // only a large collection deserves a group of its own
+	}
+	name := groupName{e.Kind, string(key)}
+	if s.groups[name] == nil && len(s.groups) >= maxGroups {
+		name.prefix = ""
+	}
+	if s.groups[name] == nil {
+		s.groups[name] = new(totals)
+	}
+	return name
+}
+
+// appendValues appends the values in an entry that a table would try to compress.
+func appendValues(values [][]byte, e *store.Entry) ([][]byte, error) {
+	add := func(value []byte) {
+		if compression.Eligible(len(value)) {
+			values = append(values, value)
+		}
+	}
+	if e.Part == store.Whole {
+		if e.Kind != store.KindBloom && !bytes.HasPrefix(e.Value, []byte("HYLL")) {
+			add(e.Value)
+		}
+		return values, nil
+	}
+	_, err := store.EachInPart(e.Kind, e.Value, func(element store.Element, side bool) bool {
+		if !side {
+			add(element.Value)
+		}
+		return true
+	})
+	return values, err
+}

@@ -1,0 +1,156 @@
+package dictionary
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"index/suffixarray"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+)
+
+const (
+	// MinValues is the number of values that must contain a run of bytes before it may enter a dictionary.
+	MinValues = 8
+
+	gramBytes   = 8
+	maxRunBytes = 1024
+	gramBits    = 23
+)
+
+// A trainer chooses the content of a dictionary greedily, like the COVER algorithm (Liao, Petri, Moffat and Wirth,
+// "Effective Construction of Relative Lempel-Ziv Dictionaries", 2016). A gram is a sequence of gramBytes bytes. The
+// score of a run is the number of values that contain its grams, per byte. Grams that are already in the dictionary
+// count as zero.
+//
+// Grams are counted in a hash table that ignores collisions, which is good enough to rank runs. Whether a run may be
+// used at all is decided exactly, with a suffix array.
+type trainer struct {
+	text  []byte // all values
+	ends  []int  // the end of each value in text
+	grams []gramCount
+	index *suffixarray.Index
+}
+
+type gramCount struct {
+	values    uint16
+	lastValue uint16 // so that a value counts only once
+}
+
+// A run is a range of trainer.text within one value.
+type run struct{ start, end int32 }
+
+// train returns the content of a dictionary for the values, with the most useful runs last. It may be empty.
+func train(ctx context.Context, values [][]byte) ([]byte, error) {
+	t := trainer{text: bytes.Join(values, nil), grams: make([]gramCount, 1<<gramBits)}
+	t.index = suffixarray.New(t.text)
+	t.countGrams(values)
+
+	// Scores only decrease, so a run needs a new score only when it seems to be the best one.
+	byScore := make([][]run, math.MaxUint16+1)
+	byScore[math.MaxUint16] = t.candidates()
+	var chosen [][]byte
+	free := compression.MaxDictionaryBytes
+	for best := math.MaxUint16; best >= MinValues/2 && ctx.Err() == nil; best-- {
+		for i := 0; i < len(byScore[best]); i++ {
+			r := byScore[best][i]
+			length := int(r.end - r.start)
+			if length < gramBytes || length > free {
+				continue
+			}
+			if score := t.score(r); score < best {
+				byScore[score] = append(byScore[score], r)
+				continue
+			}
+			if !t.isShared(r) {
+				byScore[best] = append(byScore[best], t.split(r)...)
+				continue
+			}
+			chosen = append(chosen, t.text[r.start:r.end])
+			free -= length
+			for at := r.start; at+gramBytes <= r.end; at++ {
+				t.gram(int(at)).values = 0
+			}
+		}
+		byScore[best] = nil
+	}
+	slices.Reverse(chosen)
+	return bytes.Join(chosen, nil), ctx.Err()
+}
+
+// gram returns the counter of the gram that starts at an offset.
+func (t *trainer) gram(at int) *gramCount {
+	const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing
+	return &t.grams[binary.LittleEndian.Uint64(t.text[at:])*goldenRatio>>(64-gramBits)]
+}
+
+func (t *trainer) countGrams(values [][]byte) {
+	start := 0
+	for i, value := range values {
+		end := start + len(value)
+		number := uint16(i + 1)
+		for at := start; at+gramBytes <= end; at++ {
+			if g := t.gram(at); g.lastValue != number && g.values < math.MaxUint16 {
+				*g = gramCount{values: g.values + 1, lastValue: number}
+			}
+		}
+		t.ends = append(t.ends, end)
+		start = end
+	}
+}
+
+// candidates returns the longest runs in which every gram is frequent.
+func (t *trainer) candidates() (runs []run) {
+	at := 0
+	for _, end := range t.ends {
+		for ; at+gramBytes <= end; at++ {
+			start := at
+			for at+gramBytes <= end && at-start < maxRunBytes && t.gram(at).values >= MinValues {
+				at++
+			}
+			if at > start {
+				runs = append(runs, run{int32(start), int32(at + gramBytes - 1)})
+			}
+		}
+		at = end
+	}
+	return runs
+}
+
+func (t *trainer) score(r run) int {
+	sum := 0
+	for at := r.start; at+gramBytes <= r.end; at++ {
+		sum += int(t.gram(int(at)).values)
+	}
+	return sum / int(r.end-r.start)
+}
+
+// isShared reports whether at least MinValues values contain the whole run. It may miss a run that a few values
+// repeat very often, but those compress well without a dictionary.
+func (t *trainer) isShared(r run) bool {
+	const maxOccurrences = 32 * MinValues
+	var values []int
+	for _, at := range t.index.Lookup(t.text[r.start:r.end], maxOccurrences) {
+		value := sort.SearchInts(t.ends, at+1)
+		withinValue := at+int(r.end-r.start) <= t.ends[value]
+		if withinValue && !slices.Contains(values, value) {
+			values = append(values, value)
+		}
+		if len(values) == MinValues {
+			return true
+		}
+	}
+	return false
+}
+
+// split cuts a run that is not shared after its longest shared prefix. Both results are shorter than the run.
+func (t *trainer) split(r run) []run {
+	length := sort.Search(int(r.end-r.start)-1, func(n int) bool {
+		return n >= gramBytes-1 && !t.isShared(run{r.start, r.start + int32(n) + 1})
+	})
+	cut := r.start + int32(length)
+	return []run{{r.start, cut}, {cut, r.end}}
+}
