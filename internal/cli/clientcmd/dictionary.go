@@ -11,9 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -108,11 +110,7 @@ func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Rep
 // readEntries passes all entries of a snapshot file or a backup to sink, or those of the server if from is empty.
 func (a *app) readEntries(ctx context.Context, from string, sink snapshot.Sink) error {
 	if from == "" {
-		db, err := a.db(ctx)
-		if err != nil {
-			return err
-		}
-		return backup.ScanParts(ctx, db, sink)
+		return a.readServer(ctx, sink)
 	}
 	if info, err := os.Stat(from); err == nil && !info.IsDir() {
 		if filepath.Ext(from) != ".snap" {
@@ -129,6 +127,40 @@ func (a *app) readEntries(ctx context.Context, from string, sink snapshot.Sink) 
 		return err
 	}
 	return b.Load(ctx, 1, func() snapshot.Sink { return sink }, func(int64) {})
+}
+
+// readServer passes all entries of the server to sink. A router does not serve backups, so it is asked for the
+// addresses of the nodes instead.
+func (a *app) readServer(ctx context.Context, sink snapshot.Sink) error {
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	scanErr := backup.ScanParts(ctx, db, sink)
+	if !errors.Is(scanErr, client.ErrUnsupported) {
+		return scanErr
+	}
+	cluster, err := a.clusterStatus(ctx)
+	if err != nil {
+		return scanErr
+	}
+	options, err := a.options(a.timeout)
+	if err != nil {
+		return err
+	}
+	options.Addresses = nil
+	for _, n := range cluster.Status.Nodes {
+		if n.Addr != "" && n.State != wire.NodeRemoved {
+			options.Addresses = append(options.Addresses, n.Addr)
+		}
+	}
+	nodes, err := client.Open(ctx, options)
+	if err != nil {
+		return fmt.Errorf("a router cannot send the data, and its nodes at %v cannot be used from here (%s); "+
+			"run this command closer to the nodes, or use --from", options.Addresses, plainMessage(err))
+	}
+	defer nodes.Close()
+	return backup.ScanParts(ctx, nodes, sink)
 }
 
 // finishDictionary writes the dictionary to file, unless that is empty, and prints the report.

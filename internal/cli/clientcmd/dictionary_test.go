@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -19,7 +20,7 @@ func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		file := filepath.Join(dir, "values.dict")
-		_, w := serveCluster(t, 3)
+		source, w := serveCluster(t, 3)
 		w.run(t, "dictionary").want(t, exitOK, "~There is no data", "")
 		w.run(t, "set", "counter", "1").want(t, exitOK, "OK\n", "")
 		w.run(t, "dictionary", file).want(t, exitCondition, "~too few values", "~was not written")
@@ -30,7 +31,8 @@ func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
 				`"requires_shipping":true,"discount":null,"note":"leave it at the door"}`, i))
 		}
 		w.run(t, mset...).want(t, exitOK, "OK\n", "")
-		w.run(t, "dictionary").want(t, exitOK, "~order:", "")
+		router := inprocess.StartRouter(t, source.Addrs())
+		w.run(t, "--addr", router.Addr(), "dictionary").want(t, exitOK, "~order:", "")
 		w.run(t, "dictionary", file).want(t, exitOK, "~Wrote dictionary", "")
 		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("Stat(%s) = %v, %v, want mode 0600", file, info, err)

@@ -63,7 +63,8 @@ func (i *job) backupSink() snapshot.Sink {
 
 func (i *job) checkMemory() error {
 	if i.Memory.Over() {
-		return fmt.Errorf("the data needs more than memory-limit (%d bytes)", i.Memory.Limit())
+		return fmt.Errorf("the data needs more than memory-limit (%d bytes); raise it, or if the source used "+
+			"compression, use the same compression settings", i.Memory.Limit())
 	}
 	for p, t := range i.tables {
 		// Occupancy locks every stripe, so only ask when the table could be nearly full.
