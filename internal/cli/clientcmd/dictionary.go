@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,9 +15,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/dictionary"
 )
 
@@ -84,19 +80,14 @@ func checkDictionaryFile(path string, force bool) error {
 
 func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Report, error) {
 	sample := dictionary.NewSample(dictionary.SampleBytes)
-	var bytesRead atomic.Int64
 	line := a.statusLine()
 	stop := line.update(func(elapsed time.Duration) string {
-		n := bytesRead.Load()
+		n := sample.BytesRead()
 		return fmt.Sprintf("sampling: %s read, %s/s", byteSize(n), byteSize(float64(n)/max(elapsed.Seconds(), 0.001)))
 	})
-	err := a.readEntries(ctx, from, snapshot.Each(func(e *store.Entry) error {
-		sample.Add(e)
-		bytesRead.Add(int64(len(e.Key) + len(e.Value)))
-		return ctx.Err()
-	}))
+	err := a.readEntries(ctx, from, sample)
 	stop()
-	if errors.Is(err, snapshot.ErrCorrupt) {
+	if errors.Is(err, dictionary.ErrCorrupt) {
 		return nil, checkFailed(err.Error(), "use another backup or snapshot")
 	}
 	if err != nil {
@@ -107,36 +98,32 @@ func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Rep
 	return sample.Train(ctx)
 }
 
-// readEntries passes all entries of a snapshot file or a backup to sink, or those of the server if from is empty.
-func (a *app) readEntries(ctx context.Context, from string, sink snapshot.Sink) error {
+// readEntries adds all entries of a snapshot file or a backup to sample, or those of the server if from is empty.
+func (a *app) readEntries(ctx context.Context, from string, sample *dictionary.Sample) error {
 	if from == "" {
-		return a.readServer(ctx, sink)
+		return a.readServer(ctx, sample)
 	}
 	if info, err := os.Stat(from); err == nil && !info.IsDir() {
 		if filepath.Ext(from) != ".snap" {
 			return usagef("%s is neither a backup directory nor a .snap file of VegaDB", from)
 		}
-		file, err := vfs.OS().Open(from)
-		if err == nil {
-			_, err = snapshot.LoadFile(file, func(snapshot.Meta) (snapshot.Sink, error) { return sink, nil })
-		}
-		return err
+		return sample.ReadSnapshot(ctx, vfs.OS(), from)
 	}
 	b, err := a.openBackup(ctx, from)
 	if err != nil {
 		return err
 	}
-	return b.Load(ctx, 1, func() snapshot.Sink { return sink }, func(int64) {})
+	return sample.ReadBackup(ctx, b)
 }
 
-// readServer passes all entries of the server to sink. A router does not serve backups, so it is asked for the
+// readServer adds all entries of the server to sample. A router does not serve backups, so it is asked for the
 // addresses of the nodes instead.
-func (a *app) readServer(ctx context.Context, sink snapshot.Sink) error {
+func (a *app) readServer(ctx context.Context, sample *dictionary.Sample) error {
 	db, err := a.db(ctx)
 	if err != nil {
 		return err
 	}
-	scanErr := backup.ScanParts(ctx, db, sink)
+	scanErr := sample.ReadCluster(ctx, db)
 	if !errors.Is(scanErr, client.ErrUnsupported) {
 		return scanErr
 	}
@@ -160,7 +147,7 @@ func (a *app) readServer(ctx context.Context, sink snapshot.Sink) error {
 			"run this command closer to the nodes, or use --from", options.Addresses, plainMessage(err))
 	}
 	defer nodes.Close()
-	return backup.ScanParts(ctx, nodes, sink)
+	return sample.ReadCluster(ctx, nodes)
 }
 
 // finishDictionary writes the dictionary to file, unless that is empty, and prints the report.

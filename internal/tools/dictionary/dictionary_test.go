@@ -69,7 +69,7 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 	const limit = 4 << 20
 	sample := NewSample(limit)
 	for i := range entries {
-		sample.Add(&entries[i])
+		sample.add(&entries[i])
 	}
 	if sample.bytes > limit || len(sample.entries) > len(entries)/2 {
 		t.Errorf("the sample has %d entries and %d bytes, want at most %d bytes", len(sample.entries), sample.bytes, limit)
@@ -99,7 +99,7 @@ func TestSample_DoesNotEvaluateOnItsTrainingValues(t *testing.T) {
 	for i := range 100 * MinValues {
 		value := make([]byte, 200)
 		_, _ = rand.NewChaCha8([32]byte{byte(i / MinValues)}).Read(value)
-		sample.Add(&store.Entry{Key: fmt.Append(nil, "k:", i), Value: value})
+		sample.add(&store.Entry{Key: fmt.Append(nil, "k:", i), Value: value})
 	}
 	if r, err := sample.Train(t.Context()); err != nil || r.Dictionary != nil {
 		t.Errorf("Train() = %+v, %v, want no dictionary", r, err)

@@ -2,7 +2,7 @@
 // compression would save. It implements vega-client dictionary.
 //
 //	sample := dictionary.NewSample(dictionary.SampleBytes)
-//	err := backup.ScanParts(ctx, db, sink) // the sink calls sample.Add
+//	err := sample.ReadCluster(ctx, db) // or ReadBackup, or ReadSnapshot
 //	report, err := sample.Train(ctx)
 //
 // # Sampling

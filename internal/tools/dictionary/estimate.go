@@ -64,7 +64,8 @@ func (s *Sample) Train(ctx context.Context) (*Report, error) {
 	r := &Report{Groups: []Group{}, TrainingValues: len(values)}
 	trained := compression.New()
 	if len(content) >= compression.MinDictionaryBytes {
-		if r.Dictionary, err = compression.NewDictionary(content); err != nil {
+		r.Dictionary, err = compression.NewDictionary(content)
+		if err != nil {
 			return nil, err
 		}
 		trained = r.Dictionary.Codec()

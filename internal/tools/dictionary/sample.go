@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/prakashpandey/vegadb/internal/base/compression"
@@ -32,6 +33,7 @@ type Sample struct {
 	bytes       int       // the memory of entries
 	limit       int
 	groups      map[groupName]*totals
+	bytesRead atomic.Int64
 }
 
 type sampled struct {
@@ -65,8 +67,8 @@ func NewSample(limit int) *Sample {
 	return &Sample{random: rand.New(rand.NewPCG(1, 1)), probability: 1, limit: limit, groups: map[groupName]*totals{}}
 }
 
-// Add counts an entry of a snapshot, and may keep a copy. The parts of a collection must arrive consecutively.
-func (s *Sample) Add(e *store.Entry) {
+// add counts an entry of a snapshot, and may keep a copy. The parts of a collection must arrive consecutively.
+func (s *Sample) add(e *store.Entry) {
 	if database.IsIndexKey(e.Key) {
 		return
 	}
