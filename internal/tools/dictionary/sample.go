@@ -33,7 +33,7 @@ type Sample struct {
 	bytes       int       // the memory of entries
 	limit       int
 	groups      map[groupName]*totals
-	bytesRead atomic.Int64
+	bytesRead   atomic.Int64
 }
 
 type sampled struct {
