@@ -2,19 +2,71 @@ package dictionary
 
 import (
 	"context"
+	"errors"
+	"strings"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // ErrCorrupt is matched by the error for a corrupt backup or snapshot file.
 var ErrCorrupt = snapshot.ErrCorrupt
 
 // ReadCluster adds all entries of a running node or cluster. It needs the permissions for a backup.
-func (s *Sample) ReadCluster(ctx context.Context, db backup.Cluster) error {
-	return backup.ScanParts(ctx, db, s.sink(ctx))
+func (s *Sample) ReadCluster(ctx context.Context, db *client.Client) error {
+	err := backup.ScanParts(ctx, db, s.sink(ctx))
+	if errors.Is(err, client.ErrUnsupported) && strings.Contains(err.Error(), "in-memory node") {
+		// The user may take a backup, but the node has no disk for one of this size.
+		s.reset()
+		return s.scanKeys(ctx, db)
+	}
+	return err
+}
+
+// scanKeys adds all entries by scanning the keys, and converts collections to their stored form in a scratch table.
+// Unlike the other methods, it holds each collection in memory as a whole.
+func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
+	const batchBytes = 4 << 20
+	table := store.New(store.Options{Stripes: 1})
+	defer table.Close()
+	flush := func() (err error) {
+		view := table.NewView()
+		sink := s.sink(ctx)
+		for batch := view.Next(make([]store.Entry, 0, 64)); len(batch) > 0 && err == nil; batch = view.Next(batch) {
+			err = sink(batch)
+		}
+		view.Close()
+		table.Clear()
+		table.FreeGarbage()
+		return err
+	}
+	importer := command.NewImporter(types.Table())
+	var restorer rdb.Restorer
+	for e, err := range loader.Entries(ctx, db) {
+		value := &rdb.Value{Type: rdb.String, Text: e.Value}
+		if err == nil && e.Typed {
+			value, err = restorer.Restore(e.Value)
+		}
+		if err == nil {
+			key := []byte(e.Key)
+			meta := store.Meta{Version: e.Version, ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)}
+			err = importer.Store(table, table.Hash(key), key, value, meta, 0)
+		}
+		if err == nil && table.Bytes() > batchBytes {
+			err = flush()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return flush()
 }
 
 // ReadBackup adds all entries of a backup.

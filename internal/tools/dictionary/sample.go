@@ -64,7 +64,16 @@ func weight(e *store.Entry) int64 {
 
 // NewSample returns an empty sample that holds at most limit bytes.
 func NewSample(limit int) *Sample {
-	return &Sample{random: rand.New(rand.NewPCG(1, 1)), probability: 1, limit: limit, groups: map[groupName]*totals{}}
+	s := &Sample{random: rand.New(rand.NewPCG(1, 1)), limit: limit}
+	s.reset()
+	return s
+}
+
+func (s *Sample) reset() {
+	s.probability = 1
+	s.entries = nil
+	s.bytes = 0
+	s.groups = map[groupName]*totals{}
 }
 
 // add counts an entry of a snapshot, and may keep a copy. The parts of a collection must arrive consecutively.

@@ -1,0 +1,40 @@
+//go:build integration || long
+
+package dictionary
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestSample_ScanningKeysFindsTheSameDataAsABackup(t *testing.T) {
+	db := inprocess.Open(t, client.Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
+	random := rand.New(rand.NewPCG(1, 2))
+	for i := range 100 {
+		for _, words := range [][]string{{"SET", fmt.Sprint("s:", i)}, {"HSET", fmt.Sprint("h:", i), "f"}, {"RPUSH", "l"}} {
+			var args [][]byte
+			for _, word := range words {
+				args = append(args, []byte(word))
+			}
+			if _, err := db.DoRaw(t.Context(), append(args, session(random)), false, 2); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	want := NewSample(SampleBytes)
+	if err := want.ReadCluster(t.Context(), db); err != nil {
+		t.Fatal(err)
+	}
+	got := NewSample(SampleBytes)
+	err := got.scanKeys(t.Context(), db)
+	if err != nil || len(got.groups) != 3 || !reflect.DeepEqual(got.groups, want.groups) {
+		t.Errorf("scanKeys() = %v with %d bytes in %d groups, want %d bytes in 3 groups",
+			err, got.BytesRead(), len(got.groups), want.BytesRead())
+	}
+}
