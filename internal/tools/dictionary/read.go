@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -47,7 +48,7 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 		table.FreeGarbage()
 		return err
 	}
-	importer := command.NewImporter(types.Table())
+	importer := command.NewImporter(types.Table(), clusterversion.Newest)
 	var restorer rdb.Restorer
 	for e, err := range loader.Entries(ctx, db) {
 		value := &rdb.Value{Type: rdb.String, Text: e.Value}
