@@ -39,6 +39,7 @@ const (
 	FixFlushInScripts = Fix(clusterversion.V4)
 	// FixPackedSortedSets keeps a sorted set packed up to 4 KiB instead of 1 KiB. Its elements are the
 	// same in both forms, so the change log can still record the command. Only the pages of ZSCAN differ.
+	// A command that opens many keys also counts their packed values against Limits.Scratch.
 	FixPackedSortedSets = Fix(clusterversion.V4)
 )
 

@@ -287,3 +287,51 @@ func TestApply_BuildsNoReplyWithoutASink(t *testing.T) {
 		t.Errorf("%d bytes allocated", allocated)
 	}
 }
+
+// heapPeak is a command.Checkpoint that records the largest live heap.
+type heapPeak struct{ bytes uint64 }
+
+func (p *heapPeak) MayContinue(int) bool {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	p.bytes = max(p.bytes, stats.HeapAlloc)
+	return true
+}
+
+func TestLimits_CountThePlainSizeOfManyPackedValues(t *testing.T) {
+	const keys = 100
+	for _, x := range []*commandtest.Executor{
+		commandtest.New(t, types.Table(), 2), commandtest.NewCompressing(t, types.Table(), 2),
+	} {
+		for key := range strings.FieldsSeq(numbered(" key", keys)) {
+			x.Line("ZADD " + key + " 0 " + strings.Repeat("m", 3900))
+		}
+		var replies []string
+		line := fmt.Sprint("ZUNIONSTORE result ", keys, numbered(" key", keys))
+		x.ApplyLimited(command.Limits{Scratch: keys * 3000}, &replies, line)
+		if want := replyOf(command.ErrBufferLimit); replies[0] != want {
+			t.Errorf("the reply is %q, want %q", replies[0], want)
+		}
+	}
+}
+
+func TestJSONMSet_KeepsOneDecompressedDocumentAtATime(t *testing.T) {
+	const documents, memberBytes = 40, 200_000
+	x := commandtest.NewCompressing(t, types.Table(), 2)
+	text := `"` + strings.Repeat("v", memberBytes) + `"`
+	var request []string
+	for key := range strings.FieldsSeq(numbered(" key", documents)) {
+		x.Run(words(fmt.Sprintf(`JSON.SET %s $ {"a":%s,"b":%[2]s}`, key, text)))
+		request = append(request, key, `'$[?(@!="x")]'`, "1")
+	}
+	var before, during heapPeak
+	before.MayContinue(0)
+	x.Applier.SetCheckpoint(&during)
+	if reply := x.Line("JSON.MSET " + strings.Join(request, " ")); reply != "+OK\r\n" {
+		t.Fatalf("the reply is %q, want OK", reply)
+	}
+	if during.bytes == 0 || during.bytes > before.bytes+documents*memberBytes/2 {
+		t.Errorf("the heap grew from %d to %d bytes, want at most a few documents more", before.bytes, during.bytes)
+	}
+}

@@ -61,7 +61,10 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 			"PEXPIREAT {k} 1", "WATCH {k}; MULTI; EXPIRE {k} 100; EXEC",
 			`EVAL "return redis.call('EXPIRE', KEYS[1], 9)" 1 {k}`,
 		} {
-			for _, write := range [][]any{{"SET", "{k}", prose(50_000)}, {"RPUSH", "{k}", prose(500)}, {"RPUSH", "{k}", prose(5000)}} {
+			for _, write := range [][]any{
+				{"SET", "{k}", prose(50_000)}, {"HSET", "{k}", "field", prose(500)},
+				{"RPUSH", "{k}", prose(500)}, {"RPUSH", "{k}", prose(5000)},
+			} {
 				c.Do("DEL {k}")
 				c.Do(write...)
 				for command := range strings.SplitSeq(request, "; ") {

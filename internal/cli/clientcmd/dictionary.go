@@ -69,7 +69,9 @@ func checkDictionaryFile(path string, force bool) error {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		_, err = os.Stat(filepath.Dir(path))
+		if _, err = os.Stat(filepath.Dir(path)); err != nil {
+			return fmt.Errorf("cannot write the dictionary to %s: %w", path, err)
+		}
 	case err == nil && !info.Mode().IsRegular():
 		return usagef("%s is not a regular file", path)
 	case err == nil && !force:

@@ -215,6 +215,9 @@ func (c *Collection) DecompressOnce() {
 	}
 }
 
+// ForgetDecompressed ends DecompressOnce. The elements remain valid, but only the caller keeps them in memory.
+func (c *Collection) ForgetDecompressed() { c.decompressed = nil }
+
 // savedBy returns the number of bytes by which compression has shortened an element of the main tree.
 func (c *Collection) savedBy(e []byte) int {
 	if !c.compresses() {

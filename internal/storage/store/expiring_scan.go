@@ -15,9 +15,11 @@ type fieldScan struct {
 	cursor uint64      // the next cell; guarded by Table.sweepMu
 }
 
-func (s *fieldScan) markUsed() {
-	if !s.used.Load() {
-		s.used.Store(true)
+// markFieldsExpire records that the table has a field with an expiry time.
+func (t *Table) markFieldsExpire() {
+	if !t.fields.used.Load() {
+		t.mem.fieldsExpire.Store(true)
+		t.fields.used.Store(true)
 	}
 }
 
@@ -116,6 +118,9 @@ func (e *Entry) firstFieldExpiry() (at int64) {
 	if e.Kind != KindHash {
 		return 0
 	}
+	if e.coder != nil && !e.coder.mem.fieldsExpire.Load() {
+		return 0 // without decompressing the hash
+	}
 	if !e.Large() {
 		fields := packed(e.plain())
 		for i := range fields.len() {
@@ -144,13 +149,13 @@ func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
 	g.header().fieldsDue = earlier(g.header().fieldsDue, at)
 	d.fieldsDue = earlier(d.fieldsDue, at)
 	d.mem.NoteExpiry(at)
-	s.table.fields.markUsed()
+	s.table.markFieldsExpire()
 }
 
 // noteFieldExpiry must be called when a field gets an expiry. Close passes the time on to the stripe.
 func (c *Collection) noteFieldExpiry(at int64) {
 	if at != 0 {
 		c.fieldsDue = earlier(c.fieldsDue, at)
-		c.stripe.table.fields.markUsed()
+		c.stripe.table.markFieldsExpire()
 	}
 }

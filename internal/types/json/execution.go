@@ -108,6 +108,10 @@ func (x *execution) open(key []byte) bool {
 	if records == nil {
 		return x.fail(command.ErrWrongType) // a refusal takes the place of this error
 	}
+	if x.doc.root != nil && x.doc.records != records {
+		// max-value-bytes bounds one decompressed document, but nothing bounds all documents of a JSON.MSET.
+		x.doc.records.ForgetDecompressed()
+	}
 	x.doc.load(records)
 	return x.ok()
 }
