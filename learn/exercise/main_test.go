@@ -72,6 +72,8 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		12: "must send an Append",
 		13: "must be on the disk",
 		14: "must send its state to exactly one other node",
+		16: "at most MaxApplied applied entries",
+		17: "peers must be all other members",
 	}
 	root := inCopy(t)
 	if err := sources.Track(root, "-test", "./learn/..."); err != nil {

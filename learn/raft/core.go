@@ -39,6 +39,8 @@ type Command struct {
 	Client uint64 // the session
 	Seq    int    // counts the writes of the session, from 1
 	Data   string
+
+	Config Configuration // step 17: if it is not zero, the entry holds a configuration instead of a write
 }
 
 // State is what a node must remember after a crash.
@@ -54,25 +56,44 @@ func (s *State) LastIndex() int { return len(s.Log) - 1 }
 // Core is the state that the parts of a node share. The grader judges a node by its Core and by its messages.
 type Core struct {
 	ID    int        // of this node, from 1 to Nodes
-	Nodes int        // the size of the cluster
+	Nodes int        // the number of nodes; in step 17, not all of them are members
 	Rand  *rand.Rand // the only source of randomness that a part may use
 
 	State
 	Role   Role
 	Leader int // the leader of Term, or 0 if it is not known
-	Commit int // the highest index that is known to be committed; 0 after a restart
+	Commit int // the highest index that is known to be committed; Snapshot.Index after a restart
 
-	outbox []Message
+	Snapshot Snapshot // step 16: replaces the start of the log, and survives a crash
+
+	outbox     []Message
+	peers      []int
+	membership Membership // nil before step 17
 }
 
-// Peers returns the IDs of the other nodes.
-func (c *Core) Peers() (peers []int) {
+// Peers returns the IDs of the other nodes. In step 17, they are the other members of the configuration.
+func (c *Core) Peers() []int { return slices.Clone(c.peers) }
+
+// Quorum reports whether enough nodes agree to make a decision. It calls agrees with the IDs of nodes, which may
+// include this node's own ID. A quorum is a majority of all nodes, until step 17 supplies its own definition.
+func (c *Core) Quorum(agrees func(id int) bool) bool {
+	if c.membership != nil {
+		return c.membership.Quorum(agrees)
+	}
+	count := 0
 	for id := 1; id <= c.Nodes; id++ {
-		if id != c.ID {
-			peers = append(peers, id)
+		if agrees(id) {
+			count++
 		}
 	}
-	return peers
+	return count > c.Nodes/2
+}
+
+func (c *Core) allNodes() (all Set) {
+	for id := 1; id <= c.Nodes; id++ {
+		all |= NewSet(id)
+	}
+	return all
 }
 
 // Send queues a message for the node m.To. It fills in From and Term, and copies Entries. The message may be

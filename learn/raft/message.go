@@ -23,6 +23,9 @@ const (
 
 	Forward // a write on its way to the leader; Node handles it
 	Result  // the reply to Forward; Node handles it
+
+	InstallSnapshot // step 16: Snapshot; its reply is an AppendReply
+	NewerTerm       // step 17: the reply to a Heartbeat of an older term; Node sends it
 )
 
 // Message goes from one node to another.
@@ -40,6 +43,8 @@ type Message struct {
 	Index int  // with OK, the follower's log matches the leader's up to here; otherwise a hint of your choice
 	Round int
 
+	Snapshot Snapshot
+
 	Command Command
 	Reply   protocol.Reply
 }
@@ -48,6 +53,8 @@ type Message struct {
 func (m Message) String() string {
 	answer := map[bool]string{true: "yes", false: "no"}[m.OK]
 	switch m.Kind {
+	case 0:
+		return "no message"
 	case VoteRequest:
 		return fmt.Sprintf("VoteRequest(term %d, last entry %d@%d)", m.Term, m.LastIndex, m.LastTerm)
 	case VoteReply:
@@ -63,6 +70,10 @@ func (m Message) String() string {
 		return fmt.Sprintf("Confirm(term %d, round %d)", m.Term, m.Round)
 	case ConfirmReply:
 		return fmt.Sprintf("ConfirmReply(term %d, round %d)", m.Term, m.Round)
+	case InstallSnapshot:
+		return fmt.Sprintf("InstallSnapshot(term %d, up to %d@%d)", m.Term, m.Snapshot.Index, m.Snapshot.Term)
+	case NewerTerm:
+		return fmt.Sprintf("NewerTerm(term %d)", m.Term)
 	case Forward:
 		return fmt.Sprintf("Forward(%q, seq %d)", m.Command.Data, m.Command.Seq)
 	case Result:

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
@@ -18,6 +19,14 @@ type Config struct {
 	Save  func(Record) // returns when the record is durable
 	Send  func(Message)
 	Apply func(data []byte) protocol.Reply // executes a committed write; starts from an empty table
+
+	// These fields are needed only with Parts.Snapshots.
+	Snapshot     Snapshot               // the snapshot on the disk, if there is one
+	SaveSnapshot func(Snapshot, Record) // atomically replaces the snapshot and all records on the disk
+	Table        func() string          // encodes the table
+	Restore      func(table string)     // replaces the table
+
+	Voters Set // the first configuration, for Parts.Membership; the default is all nodes
 }
 
 // Node joins the parts to a member of a Raft cluster.
@@ -30,6 +39,10 @@ type Node struct {
 	storage     Storage
 	reads       Reads
 	sessions    Sessions
+	snapshots   Snapshots
+
+	savedSnapshot Snapshot // the snapshot on the disk
+	lastHeartbeat int      // the tick in which the last heartbeat arrived
 
 	ledTerm int // the last term for which the parts were told to lead
 	applied int // the index of the last applied entry
@@ -51,6 +64,10 @@ func NewNode(config Config) *Node {
 	if len(n.Log) == 0 {
 		n.Log = []Entry{{}}
 	}
+	if parts.Snapshots != nil {
+		n.recoverSnapshot()
+	}
+	n.peers = (n.allNodes() &^ NewSet(n.ID)).IDs()
 	n.election = parts.Election(&n.Core)
 	if parts.Replication != nil {
 		n.replication = parts.Replication(&n.Core)
@@ -61,13 +78,31 @@ func NewNode(config Config) *Node {
 	if parts.Sessions != nil {
 		n.sessions = parts.Sessions()
 	}
+	if parts.Snapshots != nil {
+		n.snapshots = parts.Snapshots(&n.Core)
+		n.sessions = n.snapshots
+		n.loadSnapshot()
+	}
+	if parts.Membership != nil {
+		n.membership = parts.Membership(&n.Core, n.replication.Propose)
+		n.updatePeers()
+	}
 	return n
 }
 
 // Tick advances the node's clock.
 func (n *Node) Tick() {
 	n.ticks++
-	n.election.Tick()
+	if n.snapshots != nil {
+		n.compact()
+	}
+	if n.membership != nil && n.Role == Leader {
+		n.membership.Advance()
+		n.updatePeers()
+	}
+	if n.membership == nil || n.Role == Leader || n.membership.MayCampaign() {
+		n.election.Tick()
+	}
 	n.noticeLeadership()
 	if n.replication != nil {
 		n.replication.Tick()
@@ -81,16 +116,38 @@ func (n *Node) Tick() {
 
 // Step handles a message from another node.
 func (n *Node) Step(m Message) {
+	if n.Ignores(m) {
+		return
+	}
+	if n.membership != nil {
+		n.stepMembership(m)
+	}
 	n.election.Step(m)
 	n.noticeLeadership()
+	if n.snapshots != nil {
+		m = n.filterIncoming(m)
+	}
+	isReply := m.Kind == AppendReply || m.Kind == ConfirmReply
+	fromFormerPeer := isReply && !slices.Contains(n.peers, m.From)
+	if m.Kind != 0 && !fromFormerPeer {
+		n.deliver(m)
+	}
+	n.updatePeers()
+	n.flush()
+}
+
+// deliver passes a message to the parts that come after the election and the snapshots.
+func (n *Node) deliver(m Message) {
 	if n.replication != nil {
 		n.replication.Step(m)
 	}
 	if n.reads != nil {
 		n.reads.Step(m)
 	}
+	if n.membership != nil {
+		n.membership.Step(m)
+	}
 	n.stepClient(m)
-	n.flush()
 }
 
 // Propose adds a command to the log, if the node leads. Nothing reports the outcome: see Write for that.
@@ -112,6 +169,9 @@ func (n *Node) noticeLeadership() {
 	if n.reads != nil {
 		n.reads.Lead()
 	}
+	if n.membership != nil {
+		n.membership.Lead()
+	}
 }
 
 // flush carries out what the parts have decided. The disk comes first, because a message is a promise: a node
@@ -130,6 +190,12 @@ func (n *Node) flush() {
 		}
 	}
 	for _, m := range n.outbox {
+		if n.snapshots != nil {
+			from, term := m.From, m.Term
+			m = n.snapshots.Outgoing(m)
+			m.From = from
+			m.Term = term
+		}
 		n.config.Send(m)
 	}
 	n.outbox = n.outbox[:0]
@@ -139,7 +205,9 @@ func (n *Node) save() {
 	if n.storage == nil {
 		return
 	}
-	if record, changed := n.storage.Changes(n.State); changed {
+	if n.Snapshot != n.savedSnapshot {
+		n.saveSnapshot()
+	} else if record, changed := n.storage.Changes(n.stateAfterSnapshot()); changed {
 		n.config.Save(record)
 	}
 }

@@ -86,7 +86,7 @@ func (n *Node) stepClient(m Message) {
 
 // apply executes a committed command. The leader also sends the reply.
 func (n *Node) apply(command Command) {
-	if command == (Command{}) {
+	if command == (Command{}) || command.Config != (Configuration{}) {
 		return
 	}
 	reply := n.sessions.Apply(command, func() protocol.Reply { return n.config.Apply([]byte(command.Data)) })

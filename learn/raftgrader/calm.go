@@ -73,6 +73,8 @@ func (c *cluster) Finish() {
 			c.Fail(RuleReadAnswer, "The leader's messages were lost for a moment, and it never answered the read. "+
 				"It must ask again, and must commit an entry of its term even if no client writes.")
 		}
+	case c.parts.Membership != nil:
+		c.finishMembership()
 	case p.leader == 0:
 		c.Fail(RuleElect, "After %d ticks without a fault, there is no leader that all nodes follow. They have "+
 			"started %d elections. Does every attempt have a new, random timeout? Does a candidate try again?",

@@ -29,6 +29,7 @@ type cluster struct {
 // node is one node, across its restarts.
 type node struct {
 	*raft.Node
+	Log   []raft.Entry   // hides Core.Log: the complete log, including the entries that the snapshot has replaced
 	seen  raft.Core      // a copy from the end of the last step
 	sent  []raft.Message // in the current step
 	disk  []raft.Record
@@ -43,6 +44,9 @@ type node struct {
 	executed  map[string]protocol.Reply // by the data of the write
 	silence   map[stream]int            // ticks since the node, as a leader, sent such a message
 	replies   map[int]*peerReplies      // by peer, in the current term
+
+	compaction
+	reconfiguration
 }
 
 // stream is the messages of one kind to one peer.
@@ -84,6 +88,8 @@ type (
 		kind       raft.Kind
 		from       int
 		termsAhead int // of the receiver
+		ok         bool
+		atEnd      bool // whether Index is the last index of the receiver
 	}
 )
 
@@ -130,15 +136,46 @@ func (c *cluster) Start(id int) {
 	n.hasSaved = false
 	n.executed = map[string]protocol.Reply{}
 	n.replies = map[int]*peerReplies{}
+	n.table = ""
+	n.loaded = nil
+	n.tables = map[int]string{}
 	n.Node = raft.NewNode(raft.Config{
-		ID: id, Nodes: c.Nodes(), Rand: c.Rand(id), Parts: c.parts, Records: cloneRecords(n.disk), State: state,
+		ID: id, Nodes: c.Nodes(), Rand: c.Rand(id), Parts: c.partsOf(n), Records: cloneRecords(n.disk), State: state,
 		Save:  func(record raft.Record) { c.save(n, record) },
 		Send:  func(m raft.Message) { n.sent = append(n.sent, m) },
 		Apply: func(data []byte) protocol.Reply { return c.execute(n, string(data)) },
+
+		Snapshot:     n.seen.Snapshot,
+		SaveSnapshot: func(_ raft.Snapshot, record raft.Record) { n.disk = cloneRecords([]raft.Record{record}) },
+		Table:        func() string { return n.table },
+		Restore:      func(table string) { c.restore(n, table) },
+		Voters:       c.firstConfiguration().Voters,
 	})
-	c.compareWithDisk(n, n.seen.State, n.Core.State)
+	n.Log = c.completeLog(n.Snapshot.Index, n.Core.Log[n.Snapshot.Index:])
+	c.compareWithDisk(n, n.seen.State, n.state())
+	if c.parts.Membership != nil {
+		c.checkConfiguration(n)
+	}
 	n.remember()
 }
+
+// partsOf returns the parts for a node, with the means to observe those of steps 16 and 17.
+func (c *cluster) partsOf(n *node) raft.Parts {
+	parts := c.parts
+	if parts.Snapshots != nil {
+		parts.Snapshots = func(core *raft.Core) raft.Snapshots { return watchedSnapshots{c.parts.Snapshots(core), c, n} }
+	}
+	if parts.Membership != nil {
+		parts.Membership = func(core *raft.Core, propose func(raft.Command)) raft.Membership {
+			n.membership = c.parts.Membership(core, propose)
+			return n.membership
+		}
+	}
+	return parts
+}
+
+// state returns the node's state with the complete log.
+func (n *node) state() raft.State { return raft.State{Term: n.Term, Vote: n.Vote, Log: n.Log} }
 
 func (n *node) remember() {
 	log := n.seen.Log
@@ -156,18 +193,16 @@ func (n *node) repliesOf(peer int) *peerReplies {
 	return n.replies[peer]
 }
 
-// count returns how many nodes meet a condition. The node itself always does.
-func (n *node) count(condition func(*peerReplies) bool) int {
-	count := 1
-	for _, replies := range n.replies {
+// supporters returns the nodes that meet a condition. The node itself always does.
+func (n *node) supporters(condition func(*peerReplies) bool) raft.Set {
+	supporters := raft.NewSet(n.ID)
+	for peer, replies := range n.replies {
 		if condition(replies) {
-			count++
+			supporters |= raft.NewSet(peer)
 		}
 	}
-	return count
+	return supporters
 }
-
-func (c *cluster) isMajority(count int) bool { return count > c.Nodes()/2 }
 
 // observe runs one step of a node, and checks it. in is the message that the step handles, or zero.
 func (c *cluster) observe(n *node, in raft.Message, step func()) {
@@ -180,6 +215,14 @@ func (c *cluster) observe(n *node, in raft.Message, step func()) {
 	}
 	if n.Term != n.seen.Term {
 		clear(n.replies)
+	}
+	if c.parts.Snapshots == nil {
+		n.Log = n.Core.Log
+	} else if !c.checkSnapshots(n, in) {
+		return
+	}
+	if c.parts.Membership != nil {
+		c.checkMembership(n)
 	}
 	c.checkElection(n, in)
 	if c.parts.Replication != nil {
@@ -197,16 +240,28 @@ func (c *cluster) Tick(id int) {
 		return
 	}
 	c.tick(n)
-	c.checkCalm(n)
+	if c.parts.Membership != nil {
+		c.checkCalmMembers(n)
+	} else {
+		c.checkCalm(n)
+	}
 }
 
 func (c *cluster) tick(n *node) {
 	n.timer.required.age++
 	n.timer.allowed.age++
+	applied := n.Commit
+	length := len(n.Log)
 	c.observe(n, raft.Message{}, n.Node.Tick)
+	if c.parts.Snapshots != nil {
+		c.checkRetained(n, applied)
+	}
 	if n.Role != raft.Leader {
 		c.checkOverdue(n)
 		return
+	}
+	if c.parts.Membership != nil {
+		c.checkProgress(n, length)
 	}
 	c.checkSilence(n, raft.Heartbeat, "heartbeat", RuleHeartbeats)
 	if c.parts.Replication != nil {
@@ -217,6 +272,10 @@ func (c *cluster) tick(n *node) {
 func (c *cluster) Receive(from, to int, message any) {
 	n := c.nodes[to]
 	m := message.(envelope)
+	if n.Ignores(m.Message) {
+		c.Note("ignored, because the node has a working leader")
+		return
+	}
 	if m.Term == n.Term {
 		replies := n.repliesOf(from)
 		replies.lastSent = max(replies.lastSent, m.step)
@@ -259,8 +318,18 @@ func (c *cluster) Request(id int, request any) {
 		}
 	case distraction:
 		m := raft.Message{Kind: request.kind, From: request.from, To: id, Term: n.Term + request.termsAhead}
+		m.OK = request.ok
+		if request.atEnd {
+			m.Index = n.LastIndex()
+		}
 		c.Note("%v", m)
 		c.Receive(m.From, id, envelope{m, c.steps})
+	case oneTick:
+		c.tick(n)
+	case delayed:
+		c.deliverDelayed(n, request)
+	case change:
+		c.change(n, raft.Set(request))
 	case proposal:
 		c.propose(n, string(request))
 	case write:
@@ -281,6 +350,13 @@ func (c *cluster) State(id int) simulator.State {
 		state.Text += fmt.Sprint(", vote ", n.Vote)
 	}
 	state.Detail = "log " + formatLog(n.Log, n.Commit, 6)
+	if c.parts.Membership != nil {
+		config, _ := c.latest(n)
+		digits := strings.NewReplacer("{", "", "}", "", ",", "").Replace(config.String())
+		state.Detail = digits + " " + formatRetained(&n.Core, 3)
+	} else if c.parts.Snapshots != nil {
+		state.Detail = "log " + formatRetained(&n.Core, 6)
+	}
 	return state
 }
 

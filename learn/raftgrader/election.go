@@ -29,7 +29,7 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 			n.ID, old.Term, in, n.Role, n.Term)
 	case in.Kind != 0 && in.Kind != raft.Forward && in.Term < old.Term:
 		sameRole := n.Role == old.Role && n.Leader == old.Leader
-		if !sameRole || n.Commit != old.Commit || !sameState(n.Core.State, old.State) {
+		if !sameRole || n.Commit != old.Commit || !sameState(n.state(), old.State) {
 			c.Fail(RuleOlderTerm, "Node %d is in term %d, but acted on %v.", n.ID, old.Term, in)
 		}
 		for _, m := range n.sent {
@@ -104,19 +104,22 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 }
 
 func (c *cluster) checkRole(n *node, in raft.Message) {
-	votes := n.count(func(r *peerReplies) bool { return r.voted })
+	voters := n.supporters(func(r *peerReplies) bool { return r.voted })
+	votes := voters.Len()
 	if n.becameLeader() {
-		if !c.isMajority(votes) {
+		if !c.isQuorum(n, voters) {
+			c.blameQuorum(n, 11, "became the leader with the votes of %v", voters)
 			c.Fail(RuleMajority, "Node %d leads term %d with the votes of %d of %d nodes, including its own. "+
 				"Refusals, duplicates and votes of earlier terms do not count.", n.ID, n.Term, votes, c.Nodes())
 		}
 		c.leaders[n.Term] = n.ID // Two majorities overlap, so RuleOneVote ensures that it is the only one.
 		n.silence = map[stream]int{}
 	}
-	if n.Role == raft.Candidate && c.isMajority(votes) {
+	if n.Role == raft.Candidate && c.isQuorum(n, voters) {
+		c.blameQuorum(n, 11, "has the votes of %v, and is still a candidate", voters)
 		c.Fail(RuleWin, "Node %d has the votes of %d of %d nodes, and is still a candidate.", n.ID, votes, c.Nodes())
 	}
-	if n.seen.Role == raft.Leader && n.Role != raft.Leader && n.Term == n.seen.Term {
+	if n.steppedDown() && c.parts.Membership == nil {
 		c.Fail(RuleKeepLeading, "Node %d led term %d, and is now a %v in the same term. No other node can lead "+
 			"that term, so the cluster has to wait for an election.", n.ID, n.Term, n.Role)
 	}
@@ -134,6 +137,9 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 		if (m.Kind == raft.Heartbeat || m.Kind == raft.Append) && n.Role != raft.Leader {
 			c.Fail(RuleOnlyLeader, "Node %d is a %v, and sent %v.", n.ID, n.Role, m)
 		} else if n.Role == raft.Leader {
+			if m.Kind == raft.InstallSnapshot {
+				m.Kind = raft.Append // which it replaces
+			}
 			n.silence[stream{m.Kind, m.To}] = 0
 		}
 	}
@@ -141,6 +147,11 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 
 func (n *node) becameLeader() bool {
 	return n.Role == raft.Leader && (n.seen.Role != raft.Leader || n.seen.Term != n.Term)
+}
+
+// steppedDown reports whether the node has stopped leading without seeing a newer term.
+func (n *node) steppedDown() bool {
+	return n.seen.Role == raft.Leader && n.Role != raft.Leader && n.Term == n.seen.Term
 }
 
 // checkSilence is called after each tick of a leader, for a kind of message that it must send regularly.

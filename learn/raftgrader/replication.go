@@ -63,7 +63,8 @@ func (c *cluster) checkReplication(n *node, in raft.Message) {
 			}
 		}
 	}
-	if in.Kind == raft.Append && in.Term == n.Term {
+	reachedStep12 := in.PrevIndex >= n.Snapshot.Index && !n.intercepted
+	if in.Kind == raft.Append && in.Term == n.Term && reachedStep12 {
 		c.checkAcceptance(n, in)
 	}
 }
@@ -174,11 +175,12 @@ func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 }
 
 func (c *cluster) checkLeaderCommit(n *node) {
-	copies := n.count(func(r *peerReplies) bool { return r.matched >= n.Commit })
-	if !c.isMajority(copies) {
+	copies := n.supporters(func(r *peerReplies) bool { return r.matched >= n.Commit })
+	if !c.isQuorum(n, copies) {
+		c.blameQuorum(n, 12, "committed index %d, which only %v have confirmed", n.Commit, copies)
 		c.Fail(RuleCommitMajority, "Node %d committed index %d, which %d of %d nodes have confirmed in term %d, "+
 			"including itself. A confirmation counts only in its own term, and only up to its Index.",
-			n.ID, n.Commit, copies, c.Nodes(), n.Term)
+			n.ID, n.Commit, copies.Len(), c.Nodes(), n.Term)
 	}
 	term := n.Log[n.Commit].Term
 	tooEarly := term != n.Term

@@ -62,3 +62,39 @@ const (
 	RuleOnce      = "A write must be executed only once, however often and however late it appears in the log."
 	RuleSameReply = "Every attempt of a write must get the reply of that write's one execution."
 )
+
+// The rules of step 16.
+const (
+	RuleBounded      = "After Compact, a log must hold at most MaxApplied applied entries."
+	RuleOnlyApplied  = "A node may compact only entries that it has applied."
+	RuleExact        = "A snapshot must hold the index and the term of its last entry, and the table at that entry."
+	RuleKeepSessions = "A snapshot must preserve the sessions as they were at its last entry."
+	RuleSendSnapshot = "A leader must send its snapshot in place of an Append that needs discarded entries."
+	RulePassOn       = "A message that does not concern a snapshot must pass unchanged."
+	RuleForward      = "A snapshot must never move a node's state backward."
+	RuleInstall      = "A follower must catch up with a snapshot that is ahead of its commit index."
+	RuleKeepSuffix   = "A follower that has the last entry of a snapshot must keep the entries after it."
+	RuleDropSuffix   = "A follower whose log conflicts with a snapshot must remove the entries after it."
+	RuleConfirm      = "A follower must confirm every snapshot of its leader, as far as their logs are known to match."
+	RuleBelow        = "A follower must confirm an Append that starts inside its snapshot, and keep its log intact."
+)
+
+// The rules of step 17.
+const (
+	RuleUseQuorum      = "Steps 11 to 13 must leave it to Core.Quorum to decide whether enough nodes agree."
+	RuleLatest         = "A node must use the latest configuration in its log, whether or not it is committed."
+	RuleRollBack       = "A node must return to the previous configuration when a configuration entry is removed."
+	RuleSnapshotConfig = "The configuration at a snapshot's index must survive in the snapshot."
+	RulePeers          = "A node's peers must be all other members of its configuration, including the learners."
+	RuleVoters         = "Outside a joint configuration, a quorum is a majority of Voters, and no other node counts."
+	RuleJoint          = "In a joint configuration, a quorum needs a majority of Voters and a majority of Next."
+	RuleMayCampaign    = "A node may campaign exactly if it is a voter, or if its removal is not known to be committed."
+	RuleBeginChange    = "A leader must begin a requested change if its configuration is stable and committed."
+	RuleOneChange      = "A leader must reject a change while another one is in progress."
+	RulePhases         = "A change must pass through its phases in order, each after the previous one is committed."
+	RuleCatchUp        = "Every learner must have caught up before it becomes a voter."
+	RulePromote        = "A leader must enter the joint configuration once the learners have caught up."
+	RuleLeaveJoint     = "A leader must leave a joint configuration once it is committed."
+	RuleInherit        = "A new leader must propose one empty command to commit an inherited configuration."
+	RuleStepDown       = "A leader must step down when its removal is committed, and not before."
+)

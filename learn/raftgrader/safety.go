@@ -24,18 +24,22 @@ func (c *cluster) save(n *node, record raft.Record) {
 	record.Entries = slices.Clone(record.Entries)
 	n.disk = append(n.disk, record)
 	n.saves++
-	c.Note("saves %v", record)
+	if c.parts.Snapshots == nil { // Later, the indexes of a record count from the snapshot, which would confuse.
+		c.Note("saves %v", record)
+	}
 }
 
 // checkDisk finds out what the node would remember if it crashed after this step.
 func (c *cluster) checkDisk(n *node) {
-	changed := !sameState(n.Core.State, n.seen.State)
+	changed := !sameState(n.state(), n.seen.State)
 	if n.saves > 0 && !changed && n.hasSaved {
 		c.Fail(RuleSaveLess, "Node %d saved a record although nothing had changed. Each one costs an fsync.", n.ID)
 	}
 	n.hasSaved = n.hasSaved || n.saves > 0
 	if changed || n.saves > 0 {
-		c.compareWithDisk(n, n.Core.State, c.parts.Storage().Recover(cloneRecords(n.disk)))
+		recovered := c.parts.Storage().Recover(cloneRecords(n.disk))
+		recovered.Log = c.completeLog(n.Snapshot.Index, recovered.Log)
+		c.compareWithDisk(n, n.state(), recovered)
 	}
 }
 
@@ -60,12 +64,23 @@ func (c *cluster) compareWithDisk(n *node, want, got raft.State) {
 // execute is the state machine. Every write of a run has different data, and so a different reply.
 func (c *cluster) execute(n *node, data string) protocol.Reply {
 	c.Note("executes %q", data)
+	if slices.Contains(n.loaded, data) {
+		c.Fail(RuleKeepSessions, "Node %d loaded a snapshot whose table contains the write %q. When a retry of that "+
+			"write was committed, the node executed it a second time.", n.ID, data)
+	}
 	if _, repeated := n.executed[data]; repeated {
 		c.Fail(RuleOnce, "Node %d executed the write %q a second time. The client had repeated it, or the network "+
 			"had. That would undo any write to the same key in between.", n.ID, data)
 	}
-	n.executed[data] = protocol.Reply{Status: protocol.OK, Value: "did " + data}
+	if c.parts.Snapshots != nil {
+		n.table += data + " "
+	}
+	n.executed[data] = replyTo(data)
 	return n.executed[data]
+}
+
+func replyTo(data string) protocol.Reply {
+	return protocol.Reply{Status: protocol.OK, Value: "did " + data}
 }
 
 func (c *cluster) write(n *node, data string) {
@@ -74,7 +89,7 @@ func (c *cluster) write(n *node, data string) {
 		if reply.Status == protocol.Refused || reply.Status == protocol.Unknown {
 			return
 		}
-		if want := (protocol.Reply{Status: protocol.OK, Value: "did " + data}); reply != want {
+		if want := replyTo(data); reply != want {
 			c.Fail(RuleSameReply, "The write %q returned %v, and its execution would return %v. Either it was "+
 				"mistaken for a duplicate (each Client has its own Seq), or its reply was not kept.", data, reply, want)
 		}
@@ -94,14 +109,16 @@ func (c *cluster) read(n *node, finished func(error)) {
 		}
 		c.Note("answers the read of tick %d", tick)
 		c.unanswered--
-		confirmed := n.count(func(r *peerReplies) bool { return r.lastSent > arrived })
-		if !c.isMajority(confirmed) {
+		n.Log = append(n.Log, n.Core.Log[len(n.Log):]...) // This very step may have appended a configuration.
+		confirmed := n.supporters(func(r *peerReplies) bool { return r.lastSent > arrived })
+		if !c.isQuorum(n, confirmed) {
+			c.blameQuorum(n, 13, "answered a read that only %v have confirmed", confirmed)
 			c.Fail(RuleReadQuorum, "Node %d answered the read of tick %d. Only %d of %d nodes, including itself, "+
 				"have confirmed its term in a message sent after the read arrived. The others may have a new "+
 				"leader and newer values. An earlier round proves nothing, and neither does a Confirm or a "+
-				"ConfirmReply of an earlier term.", n.ID, tick, confirmed, c.Nodes())
+				"ConfirmReply of an earlier term.", n.ID, tick, confirmed.Len(), c.Nodes())
 		}
-		if term := n.Log[n.Commit].Term; term != n.Term {
+		if term := n.Core.Log[n.Commit].Term; term != n.Term {
 			c.Fail(RuleReadOwnTerm, "Node %d leads term %d and answered a read, but its commit index %d is at an "+
 				"entry of term %d. Its table may lack writes that an earlier leader acknowledged.",
 				n.ID, n.Term, n.Commit, term)

@@ -8,14 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// randomRuns is the number of random plans for each step.
-const randomRuns = 150
+const (
+	// randomRuns is the number of random plans for each of the steps 11 to 13.
+	randomRuns = 150
+	// laterRandomRuns is that number for steps 16 and 17, whose scripted scenarios cover more.
+	laterRandomRuns = 40
+)
 
 // scenario is a group of plans, and how the cluster behaves in them.
 type scenario struct {
 	plans      []simulator.Plan
 	scripted   bool // only the clocks of leaders run, so the plan decides who starts an election
-	showDamage bool // after a commit that breaks RuleCommitOwnTerm, continue until the entry is lost
+	showDamage bool // let some mistakes pass until they do harm, which makes a more instructive diagram
 
 	finish func(*cluster) // replaces the usual checks at the end of a run
 }
@@ -31,6 +35,10 @@ func Grade(parts raft.Parts) *simulator.Result {
 	scenarios := []scenario{loneNode(), perfectNetwork}
 	random := randomFaults(parts)
 	switch {
+	case parts.Membership != nil:
+		scenarios = membershipScenarios()
+	case parts.Snapshots != nil:
+		scenarios = snapshotScenarios()
 	case parts.Reads != nil:
 		scenarios = append(scenarios, lostConfirmation(), oldConfirmation(), bareMajority(read{}), random)
 	case parts.Replication != nil:
@@ -47,8 +55,24 @@ func Grade(parts raft.Parts) *simulator.Result {
 	return nil
 }
 
-// Demonstrate returns a short run in which the first leader is cut off, and later comes back.
+// Search tests the parts of step 16 or 17 with any number of random runs, for a longer search than Grade's.
+func Search(parts raft.Parts, runs int) *simulator.Result {
+	s := randomSnapshots(runs)
+	if parts.Membership != nil {
+		s = randomChanges(runs)
+	}
+	return simulator.Find(s.plans, s.build(parts))
+}
+
+// Demonstrate returns a short run that shows the last of the given parts at work. In steps 11 and 12, the first
+// leader is cut off, and later comes back.
 func Demonstrate(parts raft.Parts, seed uint64) *simulator.Result {
+	switch {
+	case parts.Membership != nil:
+		return demonstrateChange(parts, seed)
+	case parts.Snapshots != nil:
+		return demonstrateSnapshot(parts, seed)
+	}
 	plan := simulator.Plan{Seed: seed, Nodes: 3, Ticks: 85, Calm: calmTicks}
 	plan.Events = []simulator.Event{event(40, simulator.Cut, simulator.Leader)}
 	if parts.Replication != nil {

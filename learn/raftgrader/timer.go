@@ -77,6 +77,9 @@ func (n *node) followTimer(in raft.Message, leader int) {
 
 // checkTimeout is called when a node has started an election.
 func (c *cluster) checkTimeout(n *node) {
+	if c.parts.Membership != nil {
+		return // The timer of a node without a vote stands still, so the grader cannot follow it.
+	}
 	t := &n.timer
 	if t.required.age < shortestTimeout {
 		c.Fail(RuleWait, "Node %d started an election only %d ticks after it %s. Did its timer restart then?",
@@ -97,7 +100,7 @@ func (c *cluster) checkTimeout(n *node) {
 // checkOverdue is called after each tick of a follower or a candidate.
 func (c *cluster) checkOverdue(n *node) {
 	t := &n.timer
-	if t.allowed.age < longestTimeout {
+	if t.allowed.age < longestTimeout || c.parts.Membership != nil {
 		return
 	}
 	overdue := fmt.Sprintf("Node %d %s %d ticks ago, so even the longest timeout has run out. But it has not "+

@@ -25,4 +25,6 @@ var Steps = []Step{
 	{12, "12-replication", "replication/replication.go", ""},
 	{13, "13-raft-store", "safety/safety.go", ""},
 	{14, "14-gossip", "gossip/replica.go", ""},
+	{16, "16-raft-snapshots", "snapshots/snapshots.go", ""},
+	{17, "17-membership", "membership/membership.go", ""},
 }

@@ -105,7 +105,7 @@ func (e *Election) countVote(m raft.Message) {
 		return
 	}
 	e.voters[m.From] = true
-	if len(e.voters) > e.Nodes/2 {
+	if e.Quorum(func(id int) bool { return e.voters[id] }) {
 		e.Role = raft.Leader
 		e.Leader = e.ID
 		e.sendHeartbeats()

@@ -112,13 +112,7 @@ func (r *Replication) handleReply(m raft.Message) {
 // still be overwritten (figure 8 of the paper). It is committed together with a later entry.
 func (r *Replication) advanceCommit() {
 	for index := r.LastIndex(); index > r.Commit && r.Log[index].Term == r.Term; index-- {
-		copies := 1 // our own
-		for _, match := range r.match {
-			if match >= index {
-				copies++
-			}
-		}
-		if copies > r.Nodes/2 {
+		if r.Quorum(func(id int) bool { return id == r.ID || r.match[id] >= index }) {
 			r.Commit = index
 		}
 	}

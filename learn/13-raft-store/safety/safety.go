@@ -122,13 +122,7 @@ func (r *Reads) Ready() (ids []int) {
 }
 
 func (r *Reads) hasMajority(round int) bool {
-	count := 1 // the leader itself
-	for _, confirmed := range r.confirmed {
-		if confirmed >= round {
-			count++
-		}
-	}
-	return count > r.Nodes/2
+	return r.Quorum(func(id int) bool { return id == r.ID || r.confirmed[id] >= round })
 }
 
 // Sessions executes each write at most once.

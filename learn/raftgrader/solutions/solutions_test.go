@@ -116,6 +116,75 @@ var mistakes = []struct {
 	{13, 8, "has one session for all clients", grader.RuleSameReply},
 	{13, 8, "forgets the reply", grader.RuleSameReply},
 	{13, 9, "waits for a write that its session gave up", grader.RuleSameReply},
+
+	{16, 1, "never compacts", grader.RuleBounded},
+	{16, 1, "compacts only as the leader", grader.RuleBounded},
+	{16, 2, "compacts its whole log", grader.RuleOnlyApplied},
+	{16, 3, "forgets the last included term", grader.RuleExact},
+	{16, 3, "takes its current term for the last included term", grader.RuleExact},
+	{16, 3, "pairs an old index with the current table", grader.RuleExact},
+	{16, 4, "forgets the sessions", grader.RuleKeepSessions},
+	{16, 4, "has no sessions", grader.RuleKeepSessions},
+	{16, 4, "leaves the replies out of its snapshot", grader.RuleKeepSessions},
+	{16, 4, "restores sessions only at startup", grader.RuleKeepSessions},
+	{16, 4, "pairs an old index with the current sessions", grader.RuleKeepSessions},
+	{16, 4, "keeps its sessions in memory across a crash", grader.RuleKeepSessions},
+	{16, 5, "never sends a snapshot", grader.RuleSendSnapshot},
+	{16, 5, "looks only for a marker before the entries", grader.RuleSendSnapshot},
+	{16, 6, "sends a snapshot to a follower that is just past it", grader.RulePassOn},
+	{16, 6, "replaces messages of any kind", grader.RulePassOn},
+	{16, 7, "installs the snapshot of a deposed leader", grader.RuleOlderTerm},
+	{16, 7, "confirms an old Append without reading its term", grader.RuleOlderTerm},
+	{16, 8, "installs a stale snapshot", grader.RuleForward},
+	{16, 9, "never installs a snapshot", grader.RuleInstall},
+	{16, 9, "stores only a part of the snapshot", grader.RuleInstall},
+	{16, 9, "does not raise its commit index", grader.RuleInstall},
+	{16, 10, "always discards its log", grader.RuleKeepSuffix},
+	{16, 11, "keeps a conflicting suffix", grader.RuleDropSuffix},
+	{16, 12, "does not confirm a stale snapshot", grader.RuleConfirm},
+	{16, 12, "confirms its whole log after a snapshot", grader.RuleConfirm},
+	{16, 13, "passes on an Append below its snapshot", grader.RuleBelow},
+	{16, 13, "drops an Append below its snapshot", grader.RuleBelow},
+	{16, 13, "confirms entries that it has skipped", grader.RuleBelow},
+
+	{17, 1, "waits until a configuration is committed", grader.RuleLatest},
+	{17, 2, "keeps a truncated configuration", grader.RuleRollBack},
+	{17, 3, "loses its configuration in a snapshot", grader.RuleSnapshotConfig},
+	{17, 3, "puts its latest configuration into a snapshot", grader.RuleSnapshotConfig},
+	{17, 4, "sends nothing to learners", grader.RulePeers},
+	{17, 5, "counts learners", grader.RuleVoters},
+	{17, 5, "waits for learners", grader.RuleVoters},
+	{17, 5, "counts itself after its removal", grader.RuleVoters},
+	{17, 5, "takes half of the voters for a majority", grader.RuleVoters},
+	{17, 6, "counts a majority of the union", grader.RuleJoint},
+	{17, 6, "accepts either majority", grader.RuleJoint},
+	{17, 6, "counts only the new voters", grader.RuleJoint},
+	{17, 7, "counts all nodes in step 11", grader.RuleUseQuorum},
+	{17, 7, "counts all nodes in step 12", grader.RuleUseQuorum},
+	{17, 7, "counts all nodes in step 13", grader.RuleUseQuorum},
+	{17, 8, "campaigns as a learner", grader.RuleMayCampaign},
+	{17, 8, "stops campaigning before its removal is committed", grader.RuleMayCampaign},
+	{17, 9, "rejects every change", grader.RuleBeginChange},
+	{17, 9, "only pretends to begin a change", grader.RuleBeginChange},
+	{17, 10, "begins a change during another one", grader.RuleOneChange},
+	{17, 10, "begins a change before the last one is committed", grader.RuleOneChange},
+	{17, 10, "ignores a second change silently", grader.RuleOneChange},
+	{17, 11, "switches directly", grader.RulePhases},
+	{17, 11, "skips the joint configuration", grader.RulePhases},
+	{17, 11, "leaves an uncommitted joint configuration", grader.RulePhases},
+	{17, 12, "has no learners", grader.RuleCatchUp},
+	{17, 12, "waits for only one learner", grader.RuleCatchUp},
+	{17, 12, "promotes a learner at its first confirmation", grader.RuleCatchUp},
+	{17, 12, "takes a rejection for a confirmation", grader.RuleCatchUp},
+	{17, 12, "counts a learner's reply of an older term", grader.RuleCatchUp},
+	{17, 12, "remembers the confirmations of its last term", grader.RuleCatchUp},
+	{17, 13, "never promotes a learner", grader.RulePromote},
+	{17, 13, "promotes learners only in its own change", grader.RulePromote},
+	{17, 14, "stays joint as a new leader", grader.RuleLeaveJoint},
+	{17, 15, "waits for a write to commit an inherited configuration", grader.RuleInherit},
+	{17, 15, "proposes an empty command in every tick", grader.RuleInherit},
+	{17, 16, "leads after its removal", grader.RuleStepDown},
+	{17, 16, "steps down before its removal is committed", grader.RuleStepDown},
 }
 
 func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
@@ -152,7 +221,8 @@ func TestMistakes_CoverEveryRuleOfThePages(t *testing.T) {
 	for _, m := range mistakes {
 		covered[fmt.Sprint(m.step, "/", m.number)] = true
 	}
-	for _, folder := range []string{"11-election", "12-replication", "13-raft-store"} {
+	folders := []string{"11-election", "12-replication", "13-raft-store", "16-raft-snapshots", "17-membership"}
+	for _, folder := range folders {
 		page, err := os.ReadFile("../../" + folder + "/README.md")
 		rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(string(page), -1)
 		if len(rules) == 0 {
@@ -173,6 +243,15 @@ func TestGrade_ShowsTheLostEntryOfFigure8(t *testing.T) {
 	}
 }
 
+func TestGrade_NamesTheStepThatDoesNotUseQuorum(t *testing.T) {
+	for _, step := range []string{"step 11", "step 12", "step 13"} {
+		failure := grader.Grade(variant("counts all nodes in " + step).parts(17))
+		if failure == nil || !strings.Contains(failure.Detail, "look at your "+step) {
+			t.Errorf("got %+v, want a failure that points to %s", failure, step)
+		}
+	}
+}
+
 func TestGrade_AcceptsSolutionsThatAreWrittenDifferently(t *testing.T) {
 	for _, correct := range []struct {
 		step int
@@ -186,6 +265,9 @@ func TestGrade_AcceptsSolutionsThatAreWrittenDifferently(t *testing.T) {
 		{12, "appends an empty entry when elected"},
 		{12, "commits only on its timer"},
 		{13, "correct"},
+		{16, "correct"},
+		{16, "compacts eagerly"},
+		{17, "correct"},
 	} {
 		t.Run(string(correct.is), func(t *testing.T) {
 			t.Parallel()

@@ -2,6 +2,7 @@ package solutions
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
@@ -14,8 +15,10 @@ import (
 type variant string
 
 func (v variant) parts(step int) raft.Parts {
+	// Until step 17, the parts count majorities themselves, so Core.Quorum must remain optional.
+	usesQuorum := func(part int) bool { return step == 17 && string(v) != fmt.Sprint("counts all nodes in step ", part) }
 	parts := raft.Parts{Election: func(core *raft.Core) raft.Election {
-		e := &election{Core: core, is: v}
+		e := &election{Core: core, is: v, usesQuorum: usesQuorum(11)}
 		if v != "starts without a timeout" {
 			e.reset()
 		}
@@ -23,15 +26,26 @@ func (v variant) parts(step int) raft.Parts {
 	}}
 	if step >= 12 {
 		parts.Replication = func(core *raft.Core) raft.Replication {
-			return &replication{Core: core, is: v, next: make([]int, core.Nodes+1), match: make([]int, core.Nodes+1)}
+			return &replication{
+				Core: core, is: v, usesQuorum: usesQuorum(12),
+				next: make([]int, core.Nodes+1), match: make([]int, core.Nodes+1),
+			}
 		}
 	}
 	if step >= 13 {
 		parts.Storage = func() raft.Storage { return &storage{is: v} }
 		parts.Reads = func(core *raft.Core, propose func(raft.Command)) raft.Reads {
-			return &reads{Core: core, is: v, propose: propose}
+			return &reads{Core: core, is: v, usesQuorum: usesQuorum(13), propose: propose}
 		}
 		parts.Sessions = func() raft.Sessions { return &sessions{v, map[uint64]map[int]protocol.Reply{}} }
+	}
+	if step >= 16 {
+		parts.Snapshots = v.newSnapshots()
+	}
+	if step >= 17 {
+		parts.Membership = func(core *raft.Core, propose func(raft.Command)) raft.Membership {
+			return &membership{Core: core, is: v, propose: propose}
+		}
 	}
 	return parts
 }
@@ -45,6 +59,7 @@ func broadcast(core *raft.Core, m raft.Message) {
 type election struct {
 	*raft.Core
 	is               variant
+	usesQuorum       bool
 	elapsed, timeout int
 	voters           []int
 }
@@ -203,7 +218,11 @@ func (e *election) Step(m raft.Message) {
 		if e.is == "does not count its own vote" {
 			votes--
 		}
-		if 2*votes > e.Nodes || (e.is == "takes half for a majority" && 2*votes == e.Nodes) {
+		hasWon := 2*votes > e.Nodes || (e.is == "takes half for a majority" && 2*votes == e.Nodes)
+		if e.usesQuorum {
+			hasWon = e.Quorum(raft.NewSet(append(e.voters, e.ID)...).Has)
+		}
+		if hasWon {
 			e.Role = raft.Leader
 			if e.is != "does not name itself as the leader" {
 				e.Leader = e.ID
@@ -242,6 +261,7 @@ func (e *election) upToDate(m raft.Message) bool {
 type replication struct {
 	*raft.Core
 	is          variant
+	usesQuorum  bool
 	next, match []int
 	ticks       int
 }
@@ -353,6 +373,12 @@ func (r *replication) commit() {
 	if r.is == "waits for all copies" {
 		index = slices.Min(r.match[1:])
 	}
+	if r.usesQuorum {
+		index = r.LastIndex()
+		for index > 0 && !r.Quorum(func(id int) bool { return r.match[id] >= index }) {
+			index--
+		}
+	}
 	index = min(index, r.LastIndex())
 	if r.Log[index].Term == r.Term || r.is == "counts copies of an old entry" {
 		r.Commit = max(r.Commit, index)
@@ -437,15 +463,16 @@ func (s *storage) Changes(state raft.State) (raft.Record, bool) {
 // reads uses the ID of a read as its round.
 type reads struct {
 	*raft.Core
-	is      variant
-	propose func(raft.Command)
-	answers map[int][]int // by read: the followers
-	ticks   int
+	is         variant
+	usesQuorum bool
+	propose    func(raft.Command)
+	answers    map[int][]int // by read: the followers
+	ticks      int
 }
 
 func (r *reads) Lead() {
 	r.answers = map[int][]int{}
-	if r.is != "waits for a client's write" {
+	if r.is != "waits for a client's write" && r.is != "waits for a write to commit an inherited configuration" {
 		r.propose(raft.Command{})
 	}
 }
@@ -494,7 +521,11 @@ func (r *reads) Ready() (ids []int) {
 		if r.is == "waits for all confirmations" && len(followers) < r.Nodes-1 {
 			continue
 		}
-		if len(followers) >= r.Nodes/2 || r.is == "reads without a quorum" {
+		isConfirmed := len(followers) >= r.Nodes/2
+		if r.usesQuorum {
+			isConfirmed = r.Quorum(raft.NewSet(append(followers, r.ID)...).Has)
+		}
+		if isConfirmed || r.is == "reads without a quorum" {
 			ids = append(ids, id)
 			delete(r.answers, id)
 		}

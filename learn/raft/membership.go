@@ -1,0 +1,120 @@
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"math/bits"
+	"strings"
+)
+
+// The reasons why a membership change is rejected, besides ErrNotLeader.
+var (
+	ErrChangeInProgress = errors.New("another membership change is in progress")
+	ErrInvalidVoters    = errors.New("a configuration needs at least two voters, all of which must exist")
+)
+
+// Set is a set of node IDs, with one bit for each ID. The zero value is the empty set. Go's bit operators work
+// on sets: a|b is the union, a&b is the intersection, and a&^b contains the nodes of a that are not in b.
+type Set uint64
+
+// NewSet returns the set of the given IDs.
+func NewSet(ids ...int) (s Set) {
+	for _, id := range ids {
+		s |= 1 << id
+	}
+	return s
+}
+
+// Has reports whether the set contains a node.
+func (s Set) Has(id int) bool { return s&NewSet(id) != 0 }
+
+// Len returns the number of nodes in the set.
+func (s Set) Len() int { return bits.OnesCount64(uint64(s)) }
+
+// IDs returns the nodes of the set in ascending order.
+func (s Set) IDs() (ids []int) {
+	for ; s != 0; s &= s - 1 {
+		ids = append(ids, bits.TrailingZeros64(uint64(s)))
+	}
+	return ids
+}
+
+func (s Set) String() string {
+	return "{" + strings.ReplaceAll(strings.Trim(fmt.Sprint(s.IDs()), "[]"), " ", ",") + "}"
+}
+
+// Configuration says which nodes belong to the cluster. Configurations can be compared with ==. A change from
+// the voters A to the voters B passes through these values:
+//
+//	Configuration{Voters: A}                         stable
+//	Configuration{Voters: A, Next: B}                catching up: the nodes that are only in B are learners
+//	Configuration{Voters: A, Next: B, Joint: true}   joint: the nodes of both sets are voters
+//	Configuration{Voters: B}                         stable
+type Configuration struct {
+	Voters Set  // never empty in a real configuration
+	Next   Set  // the voters after the change; empty if no change is in progress
+	Joint  bool // whether Next already takes part in decisions
+}
+
+// String returns "{1,2}" when stable, "{1,2}→{2,3}" when catching up, and "{1,2}&{2,3}" when joint.
+func (c Configuration) String() string {
+	switch {
+	case c.Joint:
+		return fmt.Sprintf("%v&%v", c.Voters, c.Next)
+	case c.Next != 0:
+		return fmt.Sprintf("%v→%v", c.Voters, c.Next)
+	}
+	return c.Voters.String()
+}
+
+// Change asks the leader to replace the voters. A nil error means that the change has begun. Like any other
+// entry, it can still be lost if the leader fails before its first entry is committed.
+func (n *Node) Change(voters Set) error {
+	if n.Role != Leader {
+		return ErrNotLeader
+	}
+	if voters.Len() < 2 || voters&^n.allNodes() != 0 {
+		return ErrInvalidVoters
+	}
+	err := n.membership.Change(voters)
+	n.updatePeers()
+	n.flush()
+	return err
+}
+
+// updatePeers makes Core.Peers follow the configuration. The list never changes during a call of another part.
+// When a leader gains a peer, its replication starts afresh, so that it has a guess about the new peer's log.
+func (n *Node) updatePeers() {
+	if n.membership == nil {
+		return
+	}
+	peers := NewSet(n.membership.Peers()...)
+	hasGrown := peers&^NewSet(n.peers...) != 0
+	n.peers = peers.IDs()
+	if hasGrown && n.Role == Leader {
+		n.replication.Lead()
+	}
+}
+
+// Ignores reports whether Step would drop a message unseen. A node that was removed may never learn of it, and
+// then starts one election after another. So a node with a working leader ignores all candidates (section 4.2.3
+// of Ongaro's dissertation).
+func (n *Node) Ignores(m Message) bool {
+	hearsLeader := n.Leader != 0 && n.ticks-n.lastHeartbeat < ElectionTicks
+	return n.membership != nil && m.Kind == VoteRequest && (n.Role == Leader || hearsLeader)
+}
+
+// stepMembership closes two gaps in step 11 that matter only when the configuration can change.
+func (n *Node) stepMembership(m Message) {
+	carriesLog := m.Kind == Append || m.Kind == InstallSnapshot
+	switch {
+	case m.Kind == Heartbeat && m.Term < n.Term:
+		// The leader ignores candidates, and a learner never campaigns, so nothing else reveals our newer term.
+		n.Send(Message{Kind: NewerTerm, To: m.From})
+	case m.Kind == Heartbeat:
+		n.lastHeartbeat = n.ticks
+	case carriesLog && m.Term == n.Term && n.Role == Candidate:
+		// The candidate must give up first, or it could count its votes under the leader's configuration.
+		n.election.Step(Message{Kind: Heartbeat, From: m.From, To: m.To, Term: m.Term})
+	}
+}

@@ -1,0 +1,334 @@
+package raftgrader
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+const (
+	// patienceTicks is how long a leader may wait before it takes a step of a change that is due.
+	patienceTicks = raft.ElectionTicks
+	// maxEmptyEntries is far more empty commands than a leader needs in one term.
+	maxEmptyEntries = 5
+)
+
+// reconfiguration is what the grader knows about a node's part in membership changes.
+type reconfiguration struct {
+	membership   raft.Membership
+	requested    raft.Set // the voters that the current step was asked for, if any
+	overdue      int      // the ticks for which the leader has left a due step undone
+	emptyEntries int      // how many the leader has proposed on its timer in this term
+}
+
+// change is a request to replace the voters.
+type change raft.Set
+
+func (c change) String() string {
+	return fmt.Sprintf("an operator asks for the voters %v", raft.Set(c))
+}
+
+func (c *cluster) firstConfiguration() raft.Configuration {
+	if c.parts.Membership != nil {
+		return raft.Configuration{Voters: raft.NewSet(1, 2, 3)}
+	}
+	return raft.Configuration{Voters: 1<<(c.Nodes()+1) - 2} // all nodes
+}
+
+// lastConfiguration returns the last configuration of a complete log, and the index of its entry.
+func (c *cluster) lastConfiguration(log []raft.Entry) (raft.Configuration, int) {
+	for index := len(log) - 1; index > 0 && c.parts.Membership != nil; index-- {
+		if config := log[index].Command.Config; config != (raft.Configuration{}) {
+			return config, index
+		}
+	}
+	return c.firstConfiguration(), 0
+}
+
+func (c *cluster) latest(n *node) (raft.Configuration, int) { return c.lastConfiguration(n.Log) }
+
+// electorates returns the sets of which a decision needs a majority.
+func electorates(config raft.Configuration) []raft.Set {
+	if config.Joint {
+		return []raft.Set{config.Voters, config.Next}
+	}
+	return []raft.Set{config.Voters}
+}
+
+func hasVote(config raft.Configuration, id int) bool {
+	return slices.ContainsFunc(electorates(config), func(s raft.Set) bool { return s.Has(id) })
+}
+
+func decides(config raft.Configuration, supporters raft.Set) bool {
+	blocks := func(s raft.Set) bool { return (s &^ supporters).Len() >= (s & supporters).Len() }
+	return !slices.ContainsFunc(electorates(config), blocks)
+}
+
+// isQuorum reports whether the supporters may decide in the node's configuration. It uses no code of the student.
+func (c *cluster) isQuorum(n *node, supporters raft.Set) bool {
+	config, _ := c.latest(n)
+	return decides(config, supporters)
+}
+
+// blameQuorum is called when the given step has misjudged a quorum. In step 17, it finds out whether the
+// student's Quorum is wrong, or the earlier step has not asked it.
+func (c *cluster) blameQuorum(n *node, step int, format string, args ...any) {
+	if c.parts.Membership == nil {
+		return
+	}
+	config, _ := c.latest(n)
+	damage := fmt.Sprintf("Node %d %s. ", n.ID, fmt.Sprintf(format, args...))
+	c.checkQuorum(n, damage)
+	c.Fail(RuleUseQuorum, "%sIts configuration is %v. Your Membership.Quorum is right, so look at your step %d. Does "+
+		"it still compare a count with Nodes/2? Call Quorum there, with a function that also returns true for the "+
+		"node's own ID. See \"Prepare steps 11 to 13\" on the page of step 17.", damage, config, step)
+}
+
+// checkQuorum asks the student's Quorum about every set of nodes.
+func (c *cluster) checkQuorum(n *node, damage string) {
+	misjudged := func(config raft.Configuration) (raft.Set, bool) {
+		for s := raft.Set(0); s < 1<<(c.Nodes()+1); s += 2 { // Bit 0 is no node.
+			if n.membership.Quorum(s.Has) != decides(config, s) {
+				return s, true
+			}
+		}
+		return 0, false
+	}
+	config, _ := c.latest(n)
+	supporters, isWrong := misjudged(config)
+	if !isWrong {
+		return
+	}
+	rule := RuleVoters
+	if config.Joint {
+		rule = RuleJoint
+	}
+	committed, _ := c.lastConfiguration(n.Log[:min(n.Commit+1, len(n.Log))])
+	previous, _ := c.lastConfiguration(n.seen.Log)
+	for _, other := range []raft.Configuration{committed, previous} {
+		if _, differs := misjudged(other); !differs && !config.Joint {
+			rule = c.ruleForConfiguration(n, n.LastIndex(), other)
+		}
+	}
+	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum returns %t.",
+		damage, n.ID, config, supporters, !decides(config, supporters))
+}
+
+// ruleForConfiguration returns the rule that best explains why a node uses the wrong configuration at an index.
+func (c *cluster) ruleForConfiguration(n *node, index int, got raft.Configuration) string {
+	holds := func(entry raft.Entry) bool { return entry.Command.Config == got }
+	isReal := got != raft.Configuration{}
+	_, entry := c.lastConfiguration(n.Log[:index+1])
+	switch {
+	case isReal && slices.ContainsFunc(n.seen.Log[commonPrefix(n.seen.Log, n.Log):], holds):
+		return RuleRollBack
+	case n.Snapshot.Index > 0 && entry <= n.Snapshot.Index, isReal && slices.ContainsFunc(n.Log[index+1:], holds):
+		return RuleSnapshotConfig
+	}
+	return RuleLatest
+}
+
+// checkConfiguration compares what the student's part reports with the node's complete log.
+func (c *cluster) checkConfiguration(n *node) {
+	for index := n.LastIndex(); index >= n.Snapshot.Index; index-- {
+		want, entry := c.lastConfiguration(n.Log[:index+1])
+		if got := n.membership.At(index); got != want {
+			c.Fail(c.ruleForConfiguration(n, index, got), "On node %d, At(%d) returns %v. It should return %v, which "+
+				"took effect at index %d. The node's log ends at index %d, and its snapshot at index %d. (A snapshot "+
+				"up to an index stores what At returns for that index.)",
+				n.ID, index, got, want, entry, n.LastIndex(), n.Snapshot.Index)
+		}
+	}
+	config, index := c.latest(n)
+	want := (config.Voters | config.Next) &^ raft.NewSet(n.ID)
+	if got := raft.NewSet(n.membership.Peers()...); got != want {
+		c.Fail(RulePeers, "The latest configuration of node %d is %v. Its Peers returns %v instead of %v.",
+			n.ID, config, got, want)
+	}
+	previous, _ := c.lastConfiguration(n.Log[:index])
+	isNeeded := hasVote(config, n.ID) || (index > n.Commit && hasVote(previous, n.ID))
+	if n.membership.MayCampaign() != isNeeded {
+		c.Fail(RuleMayCampaign, "The latest configuration of node %d is %v, from index %d, and the one before was %v. "+
+			"The node's commit index is %d. Its MayCampaign returns %t.",
+			n.ID, config, index, previous, n.Commit, !isNeeded)
+	}
+	if !c.showDamage {
+		c.checkQuorum(n, "")
+	}
+}
+
+// checkMembership checks one step against the rules of step 17.
+func (c *cluster) checkMembership(n *node) {
+	kept := commonPrefix(n.seen.Log, n.Log)
+	if n.seen.Role == raft.Leader && n.Term == n.seen.Term {
+		for index := kept; index < len(n.Log); index++ {
+			if n.Log[index].Command.Config != (raft.Configuration{}) {
+				c.checkTransition(n, index)
+			}
+		}
+	}
+	if n.becameLeader() {
+		n.overdue = 0
+		n.emptyEntries = 0
+	}
+	if config, index := c.latest(n); n.steppedDown() {
+		c.Note("steps down")
+		if hasVote(config, n.ID) || index > n.Commit || n.Role != raft.Follower || n.Leader != 0 {
+			c.Fail(RuleStepDown, "Node %d stopped leading term %d. Its latest configuration is %v, from index %d, and "+
+				"its commit index is %d. It is now a %v, and its Leader is %d. Only a committed configuration "+
+				"without the leader is a reason to step down, to a follower that knows no leader.",
+				n.ID, n.Term, config, index, n.Commit, n.Role, n.Leader)
+		}
+	}
+	sameLog := kept == len(n.Log) && kept == len(n.seen.Log)
+	if !sameLog || n.Commit != n.seen.Commit || n.Snapshot != n.seen.Snapshot || n.Role != n.seen.Role {
+		c.checkConfiguration(n)
+	}
+}
+
+// checkTransition checks a configuration that a leader has just appended at the given index.
+func (c *cluster) checkTransition(n *node, index int) {
+	from, fromIndex := c.lastConfiguration(n.Log[:index])
+	to := n.Log[index].Command.Config
+	c.Note("appends the configuration %v", to)
+	clear(n.silence)
+	n.overdue = 0
+	fail := func(rule, problem string, args ...any) {
+		c.Fail(rule, "Node %d had the configuration %v, from index %d, and the commit index %d. It appended %v. %s",
+			n.ID, from, fromIndex, n.seen.Commit, to, fmt.Sprintf(problem, args...))
+	}
+	want := raft.Configuration{Voters: from.Next}
+	switch {
+	case n.requested != 0 && (from.Next != 0 || fromIndex > n.seen.Commit):
+		fail(RuleOneChange, "A change lasts until its final configuration is committed.")
+	case fromIndex > n.seen.Commit:
+		fail(RulePhases, "Some nodes may still use the configuration before those two.")
+	case n.requested == 0 && from.Next == 0:
+		fail(RulePhases, "Nobody has asked for a change.")
+	case from.Next == 0:
+		// Without new nodes, nobody needs to catch up, so the first phase is optional.
+		want = raft.Configuration{Voters: from.Voters, Next: n.requested, Joint: to.Joint}
+	case !from.Joint:
+		want = raft.Configuration{Voters: from.Voters, Next: from.Next, Joint: true}
+	}
+	if to != want {
+		fail(RulePhases, "The next phase is %v. Without the joint phase, a majority of the old voters and a majority "+
+			"of the new voters could decide independently.", want)
+	}
+	if !to.Joint {
+		return
+	}
+	for _, id := range (to.Next &^ to.Voters).IDs() {
+		if from.Next == 0 {
+			fail(RuleCatchUp, "Node %d has not been a learner.", id)
+		} else if matching := commonPrefix(c.nodes[id].Log, n.Log) - 1; matching < fromIndex {
+			fail(RuleCatchUp, "The learner %d has the leader's log only up to index %d. Only an AppendReply with OK "+
+				"from the leader's current term proves anything.", id, matching)
+		}
+	}
+}
+
+func (c *cluster) change(n *node, voters raft.Set) {
+	config, index := c.latest(n)
+	if n.Role != raft.Leader || voters == config.Voters {
+		c.Note("skipped: not the leader, or nothing to change")
+		return
+	}
+	isBusy := config.Next != 0 || index > n.Commit
+	var err error
+	n.requested = voters
+	c.observe(n, raft.Message{}, func() { err = n.Change(voters) })
+	n.requested = 0
+	if err != nil {
+		c.Note("rejected: %v", err)
+	}
+	now, _ := c.latest(n)
+	describe := func(rule string) {
+		c.Fail(rule, "Node %d had the configuration %v, from index %d, and the commit index %d. Change(%v) returned "+
+			"%v, and the latest configuration in the log is now %v.", n.ID, config, index, n.Commit, voters, err, now)
+	}
+	if isBusy && !errors.Is(err, raft.ErrChangeInProgress) {
+		describe(RuleOneChange)
+	} else if !isBusy && (err != nil || now == config) {
+		describe(RuleBeginChange)
+	}
+}
+
+// checkProgress is called after each tick of a leader, with the length of its log before the tick.
+func (c *cluster) checkProgress(n *node, length int) {
+	last := n.Log[n.LastIndex()]
+	if len(n.Log) > length && last.Command == (raft.Command{}) {
+		n.emptyEntries++
+	}
+	if n.emptyEntries > maxEmptyEntries {
+		c.Fail(RuleInherit, "Node %d has proposed %d empty commands in term %d. One entry of its term is enough.",
+			n.ID, n.emptyEntries, n.Term)
+	}
+	config, index := c.latest(n)
+	var rule, task string
+	switch {
+	case index > n.Commit && last.Term != n.Term:
+		rule = RuleInherit
+		task = "It can commit that entry only together with an entry of its own term, and no client may ever write."
+	case index <= n.Commit && config.Joint:
+		rule = RuleLeaveJoint
+		task = "It must append the final configuration, even if another leader began the change."
+	case index <= n.Commit && !hasVote(config, n.ID):
+		rule = RuleStepDown
+		task = "It is no longer a member, so it must become a follower."
+	default:
+		n.overdue = 0
+		return
+	}
+	n.overdue++
+	if n.overdue > patienceTicks {
+		c.Fail(rule, "Node %d leads term %d with the configuration %v, from index %d, and the commit index %d. It has "+
+			"done nothing for %d ticks. %s", n.ID, n.Term, config, index, n.Commit, n.overdue, task)
+	}
+}
+
+// checkCalmMembers is checkCalm for step 17. The cluster must finish its change, and then commit a write on all
+// members. The leader may be replaced meanwhile, because it may be removed.
+func (c *cluster) checkCalmMembers(n *node) {
+	if c.Calm() < drainTicks || n != c.latestLeader() {
+		return
+	}
+	p := &c.calm
+	config, index := c.latest(n)
+	lags := func(id int) bool { return c.nodes[id].Commit < p.index }
+	switch {
+	case config.Next != 0 || index > n.Commit:
+	case p.term != n.Term:
+		data := fmt.Sprint("last", n.Term)
+		c.Note("a client writes %q", data)
+		c.write(n, data)
+		*p = calm{term: n.Term, index: n.LastIndex()}
+	case !slices.ContainsFunc(config.Voters.IDs(), lags):
+		c.Stop()
+	}
+}
+
+// finishMembership explains why the calm period has reached its time limit.
+func (c *cluster) finishMembership() {
+	for _, n := range c.nodes[1:] {
+		c.checkQuorum(n, "The cluster has stopped making progress. ")
+	}
+	n := c.latestLeader()
+	if n == nil {
+		c.Fail(RuleElect, "After %d ticks without a fault, there is no leader.", c.Calm())
+		return
+	}
+	config, index := c.latest(n)
+	if config.Next != 0 && !config.Joint && index <= n.Commit {
+		c.Fail(RulePromote, "After %d ticks without a fault, node %d still has the committed configuration %v. Does "+
+			"Step record the learners' replies? Does a leader continue a change that another leader began, even if "+
+			"the entry is now in its snapshot?", c.Calm(), n.ID, config)
+	}
+	if n.Commit < n.LastIndex() {
+		c.blameQuorum(n, 12, "has not committed index %d, although all nodes are reachable", n.LastIndex())
+	}
+	c.Fail(RuleReplicate, "After %d ticks without a fault, some members of %v still lack the commit index %d of "+
+		"node %d.", c.Calm(), config, n.Commit, n.ID)
+}

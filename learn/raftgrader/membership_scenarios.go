@@ -1,0 +1,124 @@
+package raftgrader
+
+import (
+	"math/rand/v2"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// machines is the number of nodes in step 17. The first three are the voters at the start.
+const machines = 5
+
+func changeTo(voters ...int) change { return change(raft.NewSet(voters...)) }
+
+func membershipScenarios() []scenario {
+	return []scenario{
+		twoOfThree(), plainChanges(), slowLearner(), overlappingChanges(), overwrittenChange(), changeInSnapshot(),
+		interruptedChange(), randomChanges(laterRandomRuns),
+	}
+}
+
+func demonstrateChange(parts raft.Parts, seed uint64) *simulator.Result {
+	plan := newScript().ask(1, changeTo(3, 4, 5)).wait(55).plan(machines)
+	plan.Seed = seed
+	return simulator.Run(plan, scenario{finish: func(*cluster) {}}.build(parts))
+}
+
+// twoOfThree finds out whether steps 11 to 13 use Core.Quorum. Two nodes are a majority of the voters, but not
+// of all nodes.
+func twoOfThree() scenario {
+	s := newScript(event(1, simulator.Crash, 3, 4, 5)).write(1, 1).settle().ask(1, read{}).settle().scripted(machines)
+	s.plans[0].Fixed = true
+	s.finish = func(c *cluster) {
+		if n := c.nodes[1]; n.Commit < n.LastIndex() {
+			c.blameQuorum(n, 12, "never committed index %d, which it shares with node 2", n.LastIndex())
+		} else if c.unanswered > 0 {
+			c.blameQuorum(n, 13, "never answered the read, although node 2 is reachable")
+		}
+	}
+	return s
+}
+
+// withCalm returns the script's plan, followed by a period in which the change must be completed.
+func (s *script) withCalm() simulator.Plan {
+	plan := s.plan(machines)
+	plan.Calm = calmTicks / 2 // The logs of a script are short.
+	return plan
+}
+
+// forgetLeader restarts a follower. Its clock stands still in a script, so it would otherwise believe in its last
+// leader forever, and ignore all candidates. It first waits for the heartbeats that are on their way.
+func (s *script) forgetLeader(node int) *script {
+	return s.wait(2).fault(simulator.Crash, node).fault(simulator.Restart, node)
+}
+
+// plainChanges replaces, adds and removes voters without any faults.
+func plainChanges() scenario {
+	s := scenario{showDamage: true}
+	for _, target := range []change{changeTo(3, 4, 5), changeTo(1, 2, 3, 4), changeTo(2, 3)} {
+		s.plans = append(s.plans, newScript().ask(1, target).withCalm())
+	}
+	return s
+}
+
+// slowLearner keeps one of two learners behind, and sends the leader replies that prove nothing about it.
+func slowLearner() scenario {
+	s := newScript().write(1, 1).ask(1, changeTo(1, 4, 5)).fault(simulator.Cut, 5).settle()
+	s.ask(1, distraction{kind: raft.AppendReply, from: 5, atEnd: true}).settle()
+	s.ask(1, distraction{kind: raft.AppendReply, from: 5, ok: true}).settle()
+	s.fault(simulator.Crash, 1).forgetLeader(3).elect(2).settle()
+	s.ask(2, distraction{kind: raft.AppendReply, from: 5, termsAhead: -1, ok: true, atEnd: true})
+	return s.settle().scripted(machines)
+}
+
+// overlappingChanges requests a second change at every moment of the first one.
+func overlappingChanges() scenario {
+	s := newScript().ask(1, changeTo(1, 2, 4))
+	for range 30 {
+		s.wait(1).ask(1, changeTo(1, 3, 5))
+	}
+	return s.scripted(machines)
+}
+
+// overwrittenChange lets another leader remove a configuration entry that only a learner has confirmed. The first
+// leader then returns and adds the same learner again, whose old confirmation no longer proves anything.
+func overwrittenChange() scenario {
+	s := newScript().fault(simulator.Cut, 1, 4).ask(1, changeTo(1, 2, 4)).write(1, enoughWrites).settle()
+	s.forgetLeader(3).elect(2).write(2, 1).fault(simulator.Cut, 4).settle().settle()
+	s.fault(simulator.Crash, 2).forgetLeader(3)
+	return s.elect(1).ask(1, changeTo(1, 2, 4)).settle().settle().scripted(machines)
+}
+
+// changeInSnapshot compacts the entry of an unfinished change, and then restarts all nodes.
+func changeInSnapshot() scenario {
+	s := newScript(event(1, simulator.Crash, 5)).ask(1, changeTo(1, 2, 5)).write(1, enoughWrites).settle()
+	s.fault(simulator.Crash, 1, 2, 3)
+	return scenario{plans: []simulator.Plan{s.withCalm()}}
+}
+
+// interruptedChange changes {1,2,3} to {3,4,5}, and splits the cluster at every phase of the change. No client
+// writes, so a new leader must make progress on its own.
+func interruptedChange() (s scenario) {
+	for delay := 1; delay < 20; delay += 2 {
+		for _, side := range [][]int{{1}, {1, 2}, {1, 4, 5}} {
+			run := newScript().ask(1, changeTo(3, 4, 5)).wait(delay).fault(simulator.Cut, side...)
+			s.plans = append(s.plans, run.wait(2*longestTimeout).withCalm())
+		}
+	}
+	return s
+}
+
+func randomChanges(runs int) scenario {
+	nodes := func(uint64) int { return machines }
+	return randomPlans(runs, nodes, func(r *rand.Rand, _ int) (node int, content any) {
+		if r.IntN(3) == 0 {
+			var voters raft.Set
+			for _, i := range r.Perm(machines)[:2+r.IntN(machines-1)] {
+				voters |= raft.NewSet(i + 1)
+			}
+			content = change(voters)
+		}
+		return simulator.Leader, content
+	})
+}

@@ -1,0 +1,187 @@
+package raftgrader
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// enoughWrites forces every correct solution to take a snapshot.
+const enoughWrites = raft.MaxApplied + 1
+
+// script builds the events of a plan in the order of time.
+type script struct {
+	now, written int
+	events       []simulator.Event
+}
+
+// newScript begins a script in which node 1 has just been elected.
+func newScript(first ...simulator.Event) *script {
+	s := &script{now: 1, events: first}
+	return s.elect(1)
+}
+
+func (s *script) wait(ticks int) *script {
+	s.now += ticks
+	return s
+}
+
+func (s *script) fault(kind simulator.Kind, nodes ...int) *script {
+	s.events = append(s.events, event(s.now, kind, nodes...))
+	return s
+}
+
+func (s *script) ask(node int, content any) *script {
+	s.events = append(s.events, request(s.now, node, content))
+	return s
+}
+
+func (s *script) elect(node int) *script { return s.ask(node, timeout{}).wait(6) }
+
+// settle waits until even a slow leader has exchanged a few rounds of messages with its followers.
+func (s *script) settle() *script { return s.wait(5 * raft.HeartbeatTicks) }
+
+func (s *script) write(node, count int) *script {
+	for range count {
+		s.written++
+		s.ask(node, write(fmt.Sprint("w", s.written)))
+	}
+	return s
+}
+
+func (s *script) plan(nodes int) simulator.Plan {
+	return simulator.Plan{Nodes: nodes, Ticks: s.now, Events: slices.Clone(s.events)}
+}
+
+// scripted returns a scenario in which only the script starts elections.
+func (s *script) scripted(nodes int) scenario {
+	return scenario{plans: []simulator.Plan{s.plan(nodes)}, scripted: true}
+}
+
+func snapshotScenarios() []scenario {
+	return []scenario{
+		retryAfterRestart(), laggingFollower().fault(simulator.Heal).settle().scripted(3), uncommittedTail(),
+		matchingSuffix(), conflictingSuffix(), unprovenSuffix(), staleSnapshot(), deposedSender(),
+		appendInsideSnapshot(), steadyWrites(), randomSnapshots(laterRandomRuns),
+	}
+}
+
+// laggingFollower lets the leader discard entries that node 3 has never received.
+func laggingFollower() *script {
+	return newScript().fault(simulator.Cut, 3).write(1, enoughWrites).settle()
+}
+
+func demonstrateSnapshot(parts raft.Parts, seed uint64) *simulator.Result {
+	s := laggingFollower().fault(simulator.Heal).settle().write(1, 1).settle()
+	plan := s.fault(simulator.Crash, 3).wait(2).fault(simulator.Restart, 3).settle().plan(3)
+	plan.Seed = seed
+	return simulator.Run(plan, scenario{scripted: true}.build(parts))
+}
+
+// retryAfterRestart commits a late copy of a write on a node that knows the write only from its snapshot.
+func retryAfterRestart() scenario {
+	s := newScript(event(1, simulator.Crash, 3)).write(2, 1).settle().write(1, enoughWrites).settle()
+	s.fault(simulator.Crash, 1).fault(simulator.Restart, 1).elect(1).ask(1, lateCopy{raft.Forward, 2}).settle()
+	result := s.scripted(3)
+	result.showDamage = true
+	return result
+}
+
+// uncommittedTail makes a node compact in a new term, while its log ends with entries that are not committed.
+func uncommittedTail() scenario {
+	s := newScript(event(1, simulator.Crash, 3)).write(1, enoughWrites).settle()
+	s.fault(simulator.Cut, 2).write(1, 1).ask(2, delayed{raft.Append, 1})
+	return s.ask(2, distraction{kind: raft.VoteReply, from: 1, termsAhead: 1}).ask(2, oneTick{}).scripted(3)
+}
+
+// matchingSuffix delivers a snapshot to a follower that has confirmed later entries, but has committed none.
+func matchingSuffix() scenario {
+	s := laggingFollower().fault(simulator.Cut, 1).write(1, 1)
+	return s.ask(3, delayed{raft.Append, raft.MaxEntries}).ask(3, delayed{kind: raft.InstallSnapshot}).scripted(3)
+}
+
+// conflictingSuffix delivers a snapshot to a deposed leader whose log is longer than the snapshot.
+func conflictingSuffix() scenario {
+	s := newScript().fault(simulator.Cut, 1).write(1, enoughWrites+3).elect(2).write(2, enoughWrites).settle()
+	return s.ask(1, delayed{kind: raft.InstallSnapshot}).scripted(3)
+}
+
+// unprovenSuffix delivers a snapshot twice to a follower that has its last entry, followed by an entry that the
+// new leader lacks. The follower must keep that entry, but must neither confirm nor commit it.
+func unprovenSuffix() scenario {
+	s := laggingFollower().fault(simulator.Cut, 1).write(1, 1).ask(3, delayed{raft.Append, raft.MaxEntries})
+	s.fault(simulator.Crash, 1).fault(simulator.Cut, 3).elect(2).write(2, 1).settle()
+	return s.ask(3, delayed{kind: raft.InstallSnapshot}).ask(3, delayed{kind: raft.InstallSnapshot}).scripted(5)
+}
+
+// steadyWrites applies one entry at a time, so that the log passes through every length.
+func steadyWrites() scenario {
+	s := newScript(event(1, simulator.Crash, 3))
+	for range 2 * enoughWrites {
+		s.write(1, 1).wait(2 * raft.HeartbeatTicks)
+	}
+	return s.scripted(3)
+}
+
+// staleSnapshot delivers the leader's first snapshot to a follower that has moved on.
+func staleSnapshot() scenario {
+	first := delayed{raft.InstallSnapshot, raft.MaxEntries}
+	s := laggingFollower().write(1, 1).settle().ask(2, first)
+	return s.write(1, enoughWrites).settle().ask(2, oneTick{}).ask(2, first).scripted(3)
+}
+
+// deposedSender delivers the messages of a leader to followers that are already in the next term.
+func deposedSender() scenario {
+	s := laggingFollower().fault(simulator.Cut, 1).ask(2, oneTick{}).ask(3, timeout{}).wait(3)
+	return s.ask(3, delayed{kind: raft.InstallSnapshot}).ask(2, delayed{raft.Append, raft.MaxEntries}).scripted(3)
+}
+
+// appendInsideSnapshot delivers Appends that start at every index of a follower's snapshot.
+func appendInsideSnapshot() scenario {
+	s := laggingFollower().ask(2, oneTick{}).fault(simulator.Cut, 1).write(1, 1)
+	for age := enoughWrites + 3; age >= 0; age-- {
+		s.ask(2, delayed{raft.Append, age})
+	}
+	return s.scripted(3)
+}
+
+// randomPlans returns plans that grow longer with their number. next returns the content of a request and its
+// node, or nil for an ordinary read or write.
+func randomPlans(count int, nodes func(seed uint64) int, next func(*rand.Rand, int) (int, any)) (s scenario) {
+	for seed := uint64(1); seed <= uint64(count); seed++ {
+		size := nodes(seed)
+		ticks := min(300, 60+5*int(seed))
+		plan := simulator.RandomPlan(seed, size, ticks, func(r *rand.Rand, number int) simulator.Event {
+			if node, content := next(r, size); content != nil {
+				return request(0, node, content)
+			}
+			node := simulator.Leader
+			if r.IntN(3) == 0 {
+				node = 1 + r.IntN(size)
+			}
+			if r.IntN(8) == 0 {
+				return request(0, node, read{})
+			}
+			return request(0, node, write(fmt.Sprint("w", number)))
+		})
+		plan.Calm = calmTicks
+		s.plans = append(s.plans, plan)
+	}
+	return s
+}
+
+func randomSnapshots(runs int) scenario {
+	nodes := func(seed uint64) int { return 3 + 2*int(seed%4/3) }
+	return randomPlans(runs, nodes, func(r *rand.Rand, size int) (node int, content any) {
+		switch r.IntN(8) {
+		case 0:
+			content = delayed{raft.InstallSnapshot, r.IntN(2)}
+		case 1:
+			content = delayed{raft.Append, r.IntN(12)}
+		}
+		return 1 + r.IntN(size), content
+	})
+}

@@ -1,0 +1,306 @@
+package raftgrader
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+// compaction is what the grader knows about a node's table and snapshots.
+type compaction struct {
+	table     string          // the data of the executed writes, in order, each followed by a space
+	tables    map[int]string  // earlier values of table, by the applied index
+	loaded    []string        // the writes in the last snapshot that the node has loaded
+	snapshots []raft.Snapshot // all that the node has ever had, oldest first
+
+	intercepted bool // whether Incoming has kept the current Append from step 12, because it is an old one
+}
+
+// The requests of step 16.
+type (
+	// oneTick advances a follower's clock in a scripted run, so that it can compact its log.
+	oneTick struct{}
+
+	// delayed delivers a message that a leader could have sent earlier, even across a cut.
+	delayed struct {
+		kind raft.Kind // Append or InstallSnapshot
+		age  int       // how many of the leader's snapshots, or of its entries, are newer than the start of the message
+	}
+)
+
+func (oneTick) String() string { return "its clock ticks" }
+func (delayed) String() string { return "the grader delivers a delayed message of the leader" }
+
+// latestLeader returns the running leader with the highest term, or nil.
+func (c *cluster) latestLeader() (leader *node) {
+	for _, n := range c.nodes[1:] {
+		if c.Up(n.ID) && n.Role == raft.Leader && (leader == nil || n.Term > leader.Term) {
+			leader = n
+		}
+	}
+	return leader
+}
+
+func (c *cluster) deliverDelayed(n *node, d delayed) {
+	leader := c.latestLeader()
+	if leader == nil || leader == n || len(leader.snapshots) == 0 {
+		return
+	}
+	m := raft.Message{Kind: d.kind, From: leader.ID, To: n.ID, Term: leader.Term}
+	if d.kind == raft.InstallSnapshot {
+		m.Snapshot = leader.snapshots[max(0, len(leader.snapshots)-1-d.age)]
+	} else {
+		m.PrevIndex = max(0, leader.LastIndex()-d.age)
+		m.PrevTerm = leader.Log[m.PrevIndex].Term
+		m.Entries = slices.Clone(leader.Log[m.PrevIndex+1:])
+	}
+	c.Note("%v", m)
+	c.Receive(leader.ID, n.ID, envelope{m, c.steps})
+}
+
+// watchedSnapshots checks that the student's filters do not interfere with the messages of earlier steps.
+type watchedSnapshots struct {
+	raft.Snapshots
+	cluster *cluster
+	node    *node
+}
+
+func (w watchedSnapshots) Outgoing(m raft.Message) raft.Message {
+	out := w.Snapshots.Outgoing(m)
+	n := w.node
+	out.From = m.From // as Node does
+	out.Term = m.Term
+	needsSnapshot := m.Kind == raft.Append && m.PrevIndex < n.Snapshot.Index
+	sendsSnapshot := out.Kind == raft.InstallSnapshot && out.To == m.To && out.Snapshot == n.Snapshot
+	if needsSnapshot && !sendsSnapshot {
+		w.cluster.Fail(RuleSendSnapshot, "Node %d has discarded the entries up to index %d, and step 12 wanted to "+
+			"send %v to node %d. Outgoing returned %v for node %d. It should return an InstallSnapshot with the "+
+			"node's complete Snapshot. (The term -1 marks a discarded entry.)",
+			n.ID, n.Snapshot.Index, m, m.To, out, out.To)
+	}
+	if !needsSnapshot {
+		w.checkUnchanged("Outgoing", m, out)
+	}
+	return out
+}
+
+func (w watchedSnapshots) Incoming(m raft.Message) raft.Message {
+	n := w.node
+	startsInside := m.Kind == raft.Append && m.PrevIndex < n.Snapshot.Index
+	// As in etcd, a follower may also confirm at once any Append that starts before its commit index.
+	isOld := m.Kind == raft.Append && m.PrevIndex < n.Commit
+	isStale := m.Term < n.Term && m.Kind != raft.Forward && m.Kind != raft.Result
+	out := w.Snapshots.Incoming(m)
+	n.intercepted = isOld && out.Kind == 0
+	if m.Kind != raft.InstallSnapshot && !startsInside && !n.intercepted && !isStale {
+		w.checkUnchanged("Incoming", m, out)
+	}
+	return out
+}
+
+func (w watchedSnapshots) checkUnchanged(method string, in, out raft.Message) {
+	fields := func(m raft.Message) [10]int {
+		return [...]int{int(m.Kind), m.From, m.To, m.Term, m.LastIndex, m.PrevIndex, m.PrevTerm, m.Commit, m.Index, m.Round}
+	}
+	sameContent := in.OK == out.OK && in.Command == out.Command && slices.Equal(in.Entries, out.Entries)
+	if fields(in) != fields(out) || !sameContent {
+		w.cluster.Fail(RulePassOn, "The snapshot of node %d ends at index %d. %s was given %v, and returned %v.",
+			w.node.ID, w.node.Snapshot.Index, method, in, out)
+	}
+}
+
+// completeLog returns the committed entries up to index, followed by the entries of rest after its first.
+func (c *cluster) completeLog(index int, rest []raft.Entry) []raft.Entry {
+	if index == 0 {
+		return rest
+	}
+	log := make([]raft.Entry, index+1, index+len(rest)+1)
+	for i := range log {
+		log[i] = c.committed[i].entry
+	}
+	return append(log, rest[min(1, len(rest)):]...)
+}
+
+// restore replaces a node's table.
+func (c *cluster) restore(n *node, table string) {
+	c.Note("loads the snapshot")
+	n.table = table
+	n.loaded = strings.Fields(table)
+	clear(n.executed)
+}
+
+// checkSnapshots checks one step against the rules of step 16, and updates the node's complete log. It returns
+// false if the node is in a state that the other checks cannot interpret.
+func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
+	old, now := n.seen.Snapshot, n.Snapshot
+	isSnapshot := in.Kind == raft.InstallSnapshot
+	startsInside := in.Kind == raft.Append && in.PrevIndex < old.Index
+	isIntact := now.Index <= n.LastIndex() && n.Core.Log[now.Index] == raft.Entry{Term: now.Term}
+	switch {
+	case in.Kind != 0 && in.Term < n.Term && now != old:
+		c.Fail(RuleOlderTerm, "Node %d is in term %d, but acted on %v.", n.ID, n.Term, in)
+	case now.Index < old.Index || (isSnapshot && n.Commit < n.seen.Commit):
+		c.Fail(RuleForward, "Node %d had a snapshot up to index %d and the commit index %d. It now has a snapshot up "+
+			"to index %d and the commit index %d. A snapshot can arrive late, or twice.",
+			n.ID, old.Index, n.seen.Commit, now.Index, n.Commit)
+	case now != old && isSnapshot && now != in.Snapshot:
+		c.Fail(RuleInstall, "Node %d got the snapshot %+v, but stored %+v.", n.ID, in.Snapshot, now)
+	case now != old && !isSnapshot && now.Index > n.seen.Commit:
+		c.Fail(RuleOnlyApplied, "Node %d had applied its log %s up to index %d, and took a snapshot up to index %d. "+
+			"The table lacks the later entries, and another leader may still replace them.",
+			n.ID, show(n.seen.Log), n.seen.Commit, now.Index)
+	case !isIntact && startsInside:
+		c.Fail(RuleBelow, "Node %d has a snapshot up to index %d, and got %v. It overwrote discarded entries. Step 12 "+
+			"takes their markers for a conflict, so it must not see such a message.", n.ID, old.Index, in)
+	case !isIntact:
+		c.Fail(RuleForward, "Node %d has a snapshot up to index %d, and cut its log back beyond that index. It may do "+
+			"so only when it installs a newer snapshot.", n.ID, now.Index)
+	default:
+		n.Log = n.seen.Log
+		if now != old || !slices.Equal(n.Log[now.Index+1:], n.Core.Log[now.Index+1:]) {
+			n.Log = c.completeLog(now.Index, n.Core.Log[now.Index:])
+		}
+		if now != old {
+			n.snapshots = append(n.snapshots, now)
+		}
+		if now != old && !isSnapshot {
+			c.checkCompaction(n)
+		}
+		if in.Term == n.Term && isSnapshot {
+			c.checkInstallation(n, in)
+		} else if in.Term == n.Term && in.Kind == raft.Append && (startsInside || n.intercepted) {
+			known := max(old.Index, in.PrevIndex+1) // Any less, and the leader would send the same message forever.
+			c.checkConfirmation(n, in, RuleBelow, min(known, in.PrevIndex+len(in.Entries)))
+		}
+		n.tables[n.Commit] = n.table
+		return true
+	}
+	return false
+}
+
+// checkCompaction checks a snapshot that the node has just taken.
+func (c *cluster) checkCompaction(n *node) {
+	s := n.Snapshot
+	c.Note("takes a snapshot up to index %d", s.Index)
+	if term := n.Log[s.Index].Term; s.Term != term {
+		c.Fail(RuleExact, "Node %d took a snapshot up to index %d with the Term %d, but that entry has term %d. "+
+			"Elections and the next Append compare this term.", n.ID, s.Index, s.Term, term)
+	}
+	if table, known := n.tables[s.Index]; !known || s.Table != table {
+		c.Fail(RuleExact, "Node %d took a snapshot up to index %d with the table %q. That is not what table() "+
+			"returned when Compact was called with that index. The node has applied its log up to index %d.",
+			n.ID, s.Index, s.Table, n.seen.Commit)
+	}
+	if !c.showDamage {
+		c.checkSessions(n)
+	}
+}
+
+// checkSessions loads the node's new snapshot into another node, which has applied only the first entries, and
+// then retries every write.
+func (c *cluster) checkSessions(n *node) {
+	s := n.Snapshot
+	other := c.parts.Snapshots(&raft.Core{
+		ID: n.ID%c.Nodes() + 1, Nodes: c.Nodes(), Rand: rand.New(rand.NewPCG(0, 0)),
+		State: raft.State{Log: []raft.Entry{{}}},
+	})
+	apply := func(command raft.Command) (reply protocol.Reply, executed bool) {
+		reply = other.Apply(command, func() protocol.Reply {
+			executed = true
+			return replyTo(command.Data)
+		})
+		return reply, executed
+	}
+	var writes []raft.Command
+	lastSeq := map[uint64]int{}
+	for _, entry := range n.Log[:s.Index+1] {
+		if command := entry.Command; command.Seq > lastSeq[command.Client] {
+			writes = append(writes, command)
+			lastSeq[command.Client] = command.Seq
+		}
+	}
+	for _, command := range writes[:len(writes)/3] {
+		apply(command)
+	}
+	other.Restore(s.Sessions)
+	fail := func(format string, args ...any) {
+		c.Fail(RuleKeepSessions, "Node %d took a snapshot up to index %d, and the grader passed its Sessions to the "+
+			"Restore of another node. %s", n.ID, s.Index, fmt.Sprintf(format, args...))
+	}
+	for _, command := range writes {
+		reply, executed := apply(command)
+		if executed {
+			fail("That node then executed a retry of the write %q, which the snapshot already contains.", command.Data)
+		}
+		if command.Seq != lastSeq[command.Client] {
+			continue
+		}
+		if want := replyTo(command.Data); reply != want {
+			fail("A retry of the write %q then returned %v instead of %v.", command.Data, reply, want)
+		}
+		command.Seq++
+		if _, executed := apply(command); !executed {
+			fail("That node then skipped the write after %q, which the snapshot does not contain.", command.Data)
+		}
+	}
+}
+
+// checkInstallation checks what a follower has done with a snapshot of its leader.
+func (c *cluster) checkInstallation(n *node, in raft.Message) {
+	s := in.Snapshot
+	before := n.seen.Log
+	fail := func(rule, problem string) {
+		c.Fail(rule, "Node %d had the log %s and the commit index %d, and got %v. It now has the log %s and the "+
+			"commit index %d. %s", n.ID, show(before), n.seen.Commit, in, show(n.Log), n.Commit, problem)
+	}
+	matches := s.Index < len(before) && before[s.Index].Term == s.Term
+	switch {
+	case matches && commonPrefix(before, n.Log) < len(before):
+		fail(RuleKeepSuffix, "It may have confirmed the entries that it removed, and the leader counts on them.")
+	case !matches && n.Snapshot != s:
+		fail(RuleInstall, "It lacks the snapshot's last entry, so it must store the snapshot in Snapshot.")
+	case !matches && n.LastIndex() > s.Index:
+		fail(RuleDropSuffix, "The entries after the snapshot followed a different entry, so they cannot be right.")
+	case n.Commit != max(n.seen.Commit, s.Index):
+		fail(RuleInstall, "The message shows that the entries in the snapshot are committed, and nothing more.")
+	}
+	c.checkConfirmation(n, in, RuleConfirm, s.Index)
+}
+
+// checkConfirmation checks that the node has confirmed an index that is at least atLeast, and that is true.
+func (c *cluster) checkConfirmation(n *node, in raft.Message, rule string, atLeast int) {
+	atMost := commonPrefix(n.Log, c.leaderLogs[n.Term]) - 1
+	i := slices.IndexFunc(n.sent, func(m raft.Message) bool { return m.Kind == raft.AppendReply && m.To == in.From })
+	reply := "no AppendReply to the leader"
+	if i >= 0 {
+		if m := n.sent[i]; m.OK && m.Index >= atLeast && m.Index <= atMost {
+			return
+		}
+		reply = n.sent[i].String()
+	}
+	c.Fail(rule, "Node %d has a snapshot up to index %d. It got %v, and sent %s. The leader needs a reply with OK and "+
+		"an Index of at least %d to move on. Their logs match up to index %d.",
+		n.ID, n.Snapshot.Index, in, reply, atLeast, atMost)
+}
+
+// checkRetained is called after each tick, with the index that was applied when the tick began.
+func (c *cluster) checkRetained(n *node, applied int) {
+	if retained := applied - n.Snapshot.Index; retained > raft.MaxApplied {
+		c.Fail(RuleBounded, "Node %d has applied its log up to index %d, and its snapshot ends at index %d. So it "+
+			"keeps %d applied entries, and MaxApplied is %d. Every node must compact its log, whatever its role.",
+			n.ID, applied, n.Snapshot.Index, retained, raft.MaxApplied)
+	}
+}
+
+// formatRetained returns the index of the snapshot and the terms of the last entries after it: "S5 [1 1|2]".
+func formatRetained(core *raft.Core, limit int) string {
+	index := core.Snapshot.Index
+	if index == 0 {
+		return formatLog(core.Log, core.Commit, limit)
+	}
+	return fmt.Sprintf("S%d %s", index, formatLog(core.Log[min(index, len(core.Log)):], core.Commit-index, limit))
+}

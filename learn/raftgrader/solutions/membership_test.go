@@ -1,0 +1,209 @@
+package solutions
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+// membership is a second solution of step 17. It keeps a list of the log's configurations and repairs it when the
+// log changes. It skips the first phase if no node is new, waits for each learner to reach a target index, and
+// proposes an empty command whenever it is elected.
+type membership struct {
+	*raft.Core
+	is      variant
+	propose func(raft.Command)
+	history []phase // oldest first; the first is the snapshot's
+	target  int     // the index that the learners must reach, or 0 if it is not chosen yet
+	reached map[int]int
+	began   bool // whether this leader has begun the current change
+}
+
+type phase struct {
+	raft.Configuration
+	index, term int
+}
+
+func (m *membership) phases() []phase {
+	base := phase{m.Snapshot.Config, m.Snapshot.Index, m.Snapshot.Term}
+	if m.is == "loses its configuration in a snapshot" {
+		base.Configuration = raft.Configuration{Voters: raft.NewSet(1, 2, 3)}
+	}
+	m.history = slices.DeleteFunc(m.history, func(p phase) bool {
+		isGone := p.index > m.LastIndex() || m.Log[p.index].Term != p.term
+		return p.index <= base.index || (isGone && m.is != "keeps a truncated configuration")
+	})
+	m.history = slices.Insert(m.history, 0, base)
+	for i := m.history[len(m.history)-1].index + 1; i < len(m.Log); i++ {
+		if config := m.Log[i].Command.Config; config != (raft.Configuration{}) {
+			m.history = append(m.history, phase{config, i, m.Log[i].Term})
+		}
+	}
+	return m.history
+}
+
+func (m *membership) phaseAt(index int) (found phase) {
+	for _, p := range m.phases() {
+		if p.index <= index {
+			found = p
+		}
+	}
+	return found
+}
+
+func (m *membership) current() phase { return m.phaseAt(m.LastIndex()) }
+
+func (m *membership) At(index int) raft.Configuration {
+	switch m.is {
+	case "waits until a configuration is committed":
+		index = min(index, m.Commit)
+	case "puts its latest configuration into a snapshot":
+		index = m.LastIndex()
+	}
+	return m.phaseAt(index).Configuration
+}
+
+func (p phase) voters() raft.Set {
+	if p.Joint {
+		return p.Voters | p.Next
+	}
+	return p.Voters
+}
+
+func (m *membership) Peers() (peers []int) {
+	p := m.current()
+	for id := m.Nodes; id > 0; id-- {
+		isLearner := p.Next.Has(id) && m.is != "sends nothing to learners"
+		if id != m.ID && (p.voters().Has(id) || isLearner) {
+			peers = append(peers, id)
+		}
+	}
+	return peers
+}
+
+func (m *membership) Quorum(agrees func(id int) bool) bool {
+	p := m.current()
+	var yes raft.Set
+	for id := 1; id <= m.Nodes; id++ {
+		if agrees(id) {
+			yes |= raft.NewSet(id)
+		}
+	}
+	wins := func(s raft.Set) bool { return 2*(s&yes).Len() > s.Len() }
+	switch {
+	case m.is == "counts a majority of the union":
+		return wins(p.voters())
+	case m.is == "accepts either majority" && p.Joint:
+		return wins(p.Voters) || wins(p.Next)
+	case m.is == "counts only the new voters" && p.Joint:
+		return wins(p.Next)
+	case m.is == "counts learners" && !p.Joint:
+		return 2*((p.Voters|p.Next)&yes).Len() > p.Voters.Len()
+	case m.is == "waits for learners" && p.Next != 0:
+		return wins(p.Voters) && wins(p.Next)
+	case m.is == "counts itself after its removal" && m.Role == raft.Leader && p.Next == 0:
+		return 2*((p.Voters|raft.NewSet(m.ID))&yes).Len() > p.Voters.Len()
+	case m.is == "takes half of the voters for a majority" && !p.Joint:
+		return 2*(p.Voters&yes).Len() >= p.Voters.Len()
+	}
+	return wins(p.Voters) && (!p.Joint || wins(p.Next))
+}
+
+func (m *membership) MayCampaign() bool {
+	p := m.current()
+	switch {
+	case p.voters().Has(m.ID):
+		return true
+	case m.is == "campaigns as a learner" && p.Next.Has(m.ID):
+		return true
+	case m.is == "stops campaigning before its removal is committed":
+		return false
+	}
+	return p.index > m.Commit && m.phaseAt(p.index-1).voters().Has(m.ID)
+}
+
+func (m *membership) Lead() {
+	if m.reached == nil || m.is != "remembers the confirmations of its last term" {
+		m.reached = map[int]int{}
+	}
+	m.target = 0
+	m.began = false
+	if m.is != "waits for a write to commit an inherited configuration" {
+		m.propose(raft.Command{})
+	}
+}
+
+func (m *membership) Step(reply raft.Message) {
+	isCurrent := reply.Term == m.Term || m.is == "counts a learner's reply of an older term"
+	isOK := reply.OK || m.is == "takes a rejection for a confirmation"
+	if m.Role == raft.Leader && reply.Kind == raft.AppendReply && isCurrent && isOK {
+		m.reached[reply.From] = max(m.reached[reply.From], reply.Index)
+		if m.is == "promotes a learner at its first confirmation" {
+			m.reached[reply.From] = 1 << 30
+		}
+	}
+}
+
+func (m *membership) Change(voters raft.Set) error {
+	p := m.current()
+	isCommitted := p.index <= m.Commit || m.is == "begins a change before the last one is committed"
+	isStable := p.Next == 0 || m.is == "begins a change during another one"
+	if !isStable || !isCommitted || m.is == "rejects every change" {
+		if m.is == "ignores a second change silently" {
+			return nil
+		}
+		return raft.ErrChangeInProgress
+	}
+	next := raft.Configuration{Voters: p.Voters, Next: voters, Joint: voters&^p.Voters == 0}
+	switch m.is {
+	case "only pretends to begin a change":
+		return nil
+	case "switches directly":
+		next = raft.Configuration{Voters: voters}
+	case "has no learners":
+		next.Joint = true
+	}
+	m.began = true
+	m.propose(raft.Command{Config: next})
+	return nil
+}
+
+func (m *membership) Advance() {
+	p := m.current()
+	isCommitted := p.index <= m.Commit
+	isRemoved := !p.voters().Has(m.ID)
+	switch {
+	case m.is == "proposes an empty command in every tick" && !isCommitted:
+		m.propose(raft.Command{})
+	case isRemoved && m.is == "leads after its removal":
+	case isRemoved && (isCommitted || m.is == "steps down before its removal is committed"):
+		m.Role = raft.Follower
+		m.Leader = 0
+	case p.Joint && m.is == "stays joint as a new leader" && !m.began:
+	case p.Joint && (isCommitted || m.is == "leaves an uncommitted joint configuration"):
+		m.propose(raft.Command{Config: raft.Configuration{Voters: p.Next}})
+	case p.Next != 0 && isCommitted && m.haveCaughtUp(p.Next&^p.Voters):
+		m.target = 0
+		next := raft.Configuration{Voters: p.Voters, Next: p.Next, Joint: true}
+		if m.is == "skips the joint configuration" {
+			next = raft.Configuration{Voters: p.Next}
+		}
+		m.propose(raft.Command{Config: next})
+	}
+}
+
+func (m *membership) haveCaughtUp(learners raft.Set) bool {
+	if m.target == 0 {
+		m.target = m.LastIndex()
+	}
+	isBehind := func(id int) bool { return m.reached[id] < m.target }
+	switch m.is {
+	case "never promotes a learner":
+		return false
+	case "promotes learners only in its own change":
+		return m.began && !slices.ContainsFunc(learners.IDs(), isBehind)
+	case "waits for only one learner":
+		return !isBehind(learners.IDs()[0])
+	}
+	return !slices.ContainsFunc(learners.IDs(), isBehind)
+}

@@ -1,0 +1,41 @@
+//go:build long
+
+package solutions
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/learn/13-raft-store/store"
+	reference16 "github.com/prakashpandey/vegadb/learn/16-raft-snapshots/snapshots"
+	reference17 "github.com/prakashpandey/vegadb/learn/17-membership/membership"
+	"github.com/prakashpandey/vegadb/learn/raft"
+	grader "github.com/prakashpandey/vegadb/learn/raftgrader"
+)
+
+// A failure here is a bug in the frame or a false alarm of the grader, which some student would meet.
+func TestSearch_AcceptsEveryMixtureOfCorrectSolutions(t *testing.T) {
+	second := variant("correct").parts(17)
+	first := store.Parts()
+	first.Snapshots = reference16.New
+	first.Membership = reference17.New
+	names := []string{"first", "second"}
+	for i, earlier := range []raft.Parts{first, second} {
+		for j, later := range []raft.Parts{first, second} {
+			t.Run(names[j]+" on "+names[i], func(t *testing.T) {
+				parts := earlier
+				parts.Snapshots = later.Snapshots
+				for _, parts.Membership = range []func(*raft.Core, func(raft.Command)) raft.Membership{
+					nil, later.Membership,
+				} {
+					failure := grader.Grade(parts)
+					if failure == nil {
+						failure = grader.Search(parts, 200)
+					}
+					if failure != nil {
+						t.Errorf("seed %d: %s\n%s\n%s", failure.Plan.Seed, failure.Rule, failure.Detail, failure.Story(30))
+					}
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package solutions
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+// snapshots is a second solution of step 16. It prepares snapshots in advance, and adopts one only later, so that
+// recent entries stay in the log. It never replies itself, but rewrites messages into Appends for step 12. And like
+// etcd, it does not install a snapshot whose entries it already has.
+type snapshots struct {
+	*raft.Core
+	is       variant
+	replies  map[attempt]protocol.Reply
+	prepared []raft.Snapshot
+}
+
+type attempt struct {
+	client uint64
+	seq    int
+}
+
+// newSnapshots returns the constructor for one call of Grade.
+func (v variant) newSnapshots() func(*raft.Core) raft.Snapshots {
+	survivors := map[*raft.Core]map[attempt]protocol.Reply{}
+	byID := map[int]*raft.Core{}
+	return func(core *raft.Core) raft.Snapshots {
+		s := &snapshots{Core: core, is: v, replies: map[attempt]protocol.Reply{}}
+		if v == "keeps its sessions in memory across a crash" {
+			if core.Snapshot.Index > 0 {
+				s.replies = survivors[byID[core.ID]]
+			}
+			survivors[core] = s.replies
+			byID[core.ID] = core
+		}
+		return s
+	}
+}
+
+func (s *snapshots) Apply(command raft.Command, execute func() protocol.Reply) protocol.Reply {
+	key := attempt{command.Client, command.Seq}
+	if _, seen := s.replies[key]; !seen || s.is == "has no sessions" {
+		s.replies[key] = execute()
+	}
+	return s.replies[key]
+}
+
+func (s *snapshots) encodeSessions() string {
+	var lines []string
+	for key, reply := range s.replies {
+		if s.is == "leaves the replies out of its snapshot" {
+			reply.Value = ""
+		}
+		lines = append(lines, fmt.Sprintf("%d %d %d %q\n", key.client, key.seq, reply.Status, reply.Value))
+	}
+	if s.is == "forgets the sessions" || s.is == "keeps its sessions in memory across a crash" {
+		return ""
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
+}
+
+func (s *snapshots) Restore(sessions string) {
+	if s.is == "restores sessions only at startup" && len(s.replies) > 0 {
+		return
+	}
+	restored := map[attempt]protocol.Reply{}
+	for line := range strings.Lines(sessions) {
+		var key attempt
+		var reply protocol.Reply
+		fmt.Sscanf(line, "%d %d %d %q", &key.client, &key.seq, &reply.Status, &reply.Value)
+		restored[key] = reply
+	}
+	maps.Copy(s.replies, restored)
+}
+
+func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bool) {
+	isUseless := func(p raft.Snapshot) bool { return p.Index <= s.Snapshot.Index || p.Index < applied-raft.MaxApplied }
+	if last := len(s.prepared) - 1; last < 0 || applied >= s.prepared[last].Index+2 {
+		s.prepared = append(s.prepared,
+			raft.Snapshot{Index: applied, Term: s.Log[applied].Term, Table: table(), Sessions: s.encodeSessions()})
+	}
+	s.prepared = slices.DeleteFunc(s.prepared, isUseless)
+	if applied-s.Snapshot.Index <= raft.MaxApplied && (s.is != "compacts eagerly" || len(s.prepared) == 0) {
+		return raft.Snapshot{}, false
+	}
+	snapshot := s.prepared[0]
+	switch s.is {
+	case "never compacts":
+		return snapshot, false
+	case "compacts only as the leader":
+		return snapshot, s.Role == raft.Leader
+	case "compacts its whole log":
+		snapshot = raft.Snapshot{Index: s.LastIndex(), Term: s.Log[s.LastIndex()].Term}
+		snapshot.Table = table()
+		snapshot.Sessions = s.encodeSessions()
+	case "forgets the last included term":
+		snapshot.Term = 0
+	case "takes its current term for the last included term":
+		snapshot.Term = s.Term
+	case "pairs an old index with the current table":
+		snapshot.Table = table()
+	case "pairs an old index with the current sessions":
+		snapshot.Sessions = s.encodeSessions()
+	}
+	return snapshot, true
+}
+
+func (s *snapshots) Outgoing(m raft.Message) raft.Message {
+	isDiscarded := m.PrevIndex < s.Snapshot.Index
+	switch s.is {
+	case "never sends a snapshot":
+		isDiscarded = false
+	case "looks only for a marker before the entries":
+		isDiscarded = m.PrevTerm == raft.Discarded
+	case "sends a snapshot to a follower that is just past it":
+		isDiscarded = isDiscarded || (m.PrevIndex > 0 && m.PrevIndex == s.Snapshot.Index)
+	}
+	if isDiscarded && (m.Kind == raft.Append || s.is == "replaces messages of any kind") {
+		return raft.Message{Kind: raft.InstallSnapshot, To: m.To, Snapshot: s.Snapshot}
+	}
+	return m
+}
+
+func (s *snapshots) Incoming(m raft.Message) raft.Message {
+	isCurrent := m.Term == s.Term || s.is == "installs the snapshot of a deposed leader"
+	switch {
+	case m.Kind == raft.InstallSnapshot && isCurrent:
+		return s.receive(m)
+	case m.Kind != raft.Append || m.PrevIndex >= s.Snapshot.Index || s.is == "passes on an Append below its snapshot":
+		return m
+	case s.is == "drops an Append below its snapshot":
+		return raft.Message{}
+	case s.is == "confirms an old Append without reading its term":
+		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: s.Commit})
+		return raft.Message{}
+	case s.is == "confirms entries that it has skipped" && isCurrent:
+		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: m.PrevIndex + len(m.Entries)})
+		return raft.Message{}
+	}
+	m.Entries = m.Entries[min(len(m.Entries), s.Snapshot.Index-m.PrevIndex):]
+	m.PrevIndex = s.Snapshot.Index
+	m.PrevTerm = s.Snapshot.Term
+	return m
+}
+
+// receive returns an Append without entries, which makes step 12 raise the commit index and send the reply.
+func (s *snapshots) receive(m raft.Message) raft.Message {
+	snapshot := m.Snapshot
+	isLongEnough := snapshot.Index < len(s.Log)
+	matches := isLongEnough && s.Log[snapshot.Index].Term == snapshot.Term
+	isStale := snapshot.Index <= s.Commit
+	switch {
+	case s.is == "installs a stale snapshot" && isStale:
+		s.Snapshot = snapshot
+		s.Commit = snapshot.Index
+	case s.is == "does not confirm a stale snapshot" && isStale:
+		return raft.Message{}
+	case s.is == "never installs a snapshot":
+	case s.is == "always discards its log" && !isStale:
+		s.Log = s.Log[:1]
+		s.Snapshot = snapshot
+	case isStale || matches:
+	case s.is == "keeps a conflicting suffix":
+		s.Snapshot = snapshot
+	case s.is == "stores only a part of the snapshot":
+		s.Log = s.Log[:1]
+		s.Snapshot = raft.Snapshot{Index: snapshot.Index, Term: snapshot.Term, Table: snapshot.Table}
+	default:
+		s.Log = s.Log[:s.Commit+1]
+		s.Snapshot = snapshot
+	}
+	if s.is == "confirms its whole log after a snapshot" && matches {
+		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: s.LastIndex()})
+	}
+	probe := raft.Message{Kind: raft.Append, From: m.From, To: m.To, Term: m.Term, Commit: snapshot.Index}
+	if s.is == "does not raise its commit index" {
+		probe.Commit = 0
+	}
+	if snapshot.Index < s.Snapshot.Index {
+		snapshot = s.Snapshot
+	}
+	probe.PrevIndex = snapshot.Index
+	probe.PrevTerm = snapshot.Term
+	return probe
+}
