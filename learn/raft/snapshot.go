@@ -24,11 +24,13 @@ type Snapshot struct {
 
 // compact offers the snapshots part the chance to take a snapshot.
 func (n *Node) compact() {
+	current := n.Snapshot
 	snapshot, taken := n.snapshots.Compact(n.applied, n.config.Table)
-	if !taken {
+	n.Snapshot = current // Only the result counts, and Membership.At still needs the current snapshot.
+	if !taken || snapshot.Index == current.Index {
 		return
 	}
-	snapshot.Config = n.Snapshot.Config
+	snapshot.Config = current.Config
 	if n.membership != nil {
 		snapshot.Config = n.membership.At(snapshot.Index)
 	}

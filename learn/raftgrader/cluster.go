@@ -286,6 +286,7 @@ func (c *cluster) Receive(from, to int, message any) {
 			replies.answered = true
 		}
 		if m.Kind == raft.AppendReply && m.OK {
+			c.noteLearner(n, m.Message)
 			replies.matched = max(replies.matched, m.Index)
 		}
 		if m.Kind != raft.AppendReply || m.OK {

@@ -80,7 +80,10 @@ func (c *cluster) blameQuorum(n *node, step int, format string, args ...any) {
 	}
 	config, _ := c.latest(n)
 	damage := fmt.Sprintf("Node %d %s. ", n.ID, fmt.Sprintf(format, args...))
+	commit := n.Commit
+	n.Commit = n.seen.Commit // A wrong Quorum may depend on the commit index at the time of the decision.
 	c.checkQuorum(n, damage)
+	n.Commit = commit
 	c.Fail(RuleUseQuorum, "%sIts configuration is %v. Your Membership.Quorum is right, so look at your step %d. Does "+
 		"it still compare a count with Nodes/2? Call Quorum there, with a function that also returns true for the "+
 		"node's own ID. See \"Prepare steps 11 to 13\" on the page of step 17.", damage, config, step)
@@ -107,13 +110,18 @@ func (c *cluster) checkQuorum(n *node, damage string) {
 	}
 	committed, _ := c.lastConfiguration(n.Log[:min(n.Commit+1, len(n.Log))])
 	previous, _ := c.lastConfiguration(n.seen.Log)
+	hint := ""
 	for _, other := range []raft.Configuration{committed, previous} {
-		if _, differs := misjudged(other); !differs && !config.Joint {
+		if _, differs := misjudged(other); differs {
+			continue
+		}
+		hint = fmt.Sprintf(" Its results would be right for the earlier configuration %v.", other)
+		if !config.Joint { // Otherwise, it may just as well have forgotten about Next.
 			rule = c.ruleForConfiguration(n, n.LastIndex(), other)
 		}
 	}
-	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum returns %t.",
-		damage, n.ID, config, supporters, !decides(config, supporters))
+	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum returns %t.%s",
+		damage, n.ID, config, supporters, !decides(config, supporters), hint)
 }
 
 // ruleForConfiguration returns the rule that best explains why a node uses the wrong configuration at an index.
@@ -135,10 +143,14 @@ func (c *cluster) checkConfiguration(n *node) {
 	for index := n.LastIndex(); index >= n.Snapshot.Index; index-- {
 		want, entry := c.lastConfiguration(n.Log[:index+1])
 		if got := n.membership.At(index); got != want {
-			c.Fail(c.ruleForConfiguration(n, index, got), "On node %d, At(%d) returns %v. It should return %v, which "+
-				"took effect at index %d. The node's log ends at index %d, and its snapshot at index %d. (A snapshot "+
-				"up to an index stores what At returns for that index.)",
-				n.ID, index, got, want, entry, n.LastIndex(), n.Snapshot.Index)
+			rule := c.ruleForConfiguration(n, index, got)
+			hint := ""
+			if rule == RuleSnapshotConfig {
+				hint = " A snapshot stores what At returns for its index, and At must later fall back on that value."
+			}
+			c.Fail(rule, "On node %d, At(%d) returns %v. It should return %v, which took effect at index %d. The "+
+				"node's log ends at index %d, and its snapshot at index %d.%s",
+				n.ID, index, got, want, entry, n.LastIndex(), n.Snapshot.Index, hint)
 		}
 	}
 	config, index := c.latest(n)
@@ -185,6 +197,15 @@ func (c *cluster) checkMembership(n *node) {
 	sameLog := kept == len(n.Log) && kept == len(n.seen.Log)
 	if !sameLog || n.Commit != n.seen.Commit || n.Snapshot != n.seen.Snapshot || n.Role != n.seen.Role {
 		c.checkConfiguration(n)
+	}
+}
+
+// noteLearner makes the diagram show a learner's progress, which would otherwise be left out as routine.
+func (c *cluster) noteLearner(n *node, m raft.Message) {
+	config, _ := c.latest(n)
+	isLearner := config.Next.Has(m.From) && !hasVote(config, m.From)
+	if isLearner && m.Index > n.repliesOf(m.From).matched {
+		c.Note("the learner %d has reached index %d", m.From, m.Index)
 	}
 }
 

@@ -15,14 +15,13 @@ func changeTo(voters ...int) change { return change(raft.NewSet(voters...)) }
 func membershipScenarios() []scenario {
 	return []scenario{
 		twoOfThree(), plainChanges(), slowLearner(), overlappingChanges(), overwrittenChange(), changeInSnapshot(),
-		interruptedChange(), randomChanges(laterRandomRuns),
+		brokenVoter(), interruptedChange(), randomChanges(laterRandomRuns),
 	}
 }
 
 func demonstrateChange(parts raft.Parts, seed uint64) *simulator.Result {
 	plan := newScript().ask(1, changeTo(3, 4, 5)).wait(55).plan(machines)
-	plan.Seed = seed
-	return simulator.Run(plan, scenario{finish: func(*cluster) {}}.build(parts))
+	return demonstrate(plan, parts, seed)
 }
 
 // twoOfThree finds out whether steps 11 to 13 use Core.Quorum. Two nodes are a majority of the voters, but not
@@ -58,6 +57,23 @@ func plainChanges() scenario {
 	s := scenario{showDamage: true}
 	for _, target := range []change{changeTo(3, 4, 5), changeTo(1, 2, 3, 4), changeTo(2, 3)} {
 		s.plans = append(s.plans, newScript().ask(1, target).withCalm())
+	}
+	return s
+}
+
+// brokenVoter adds a node while a voter is down. The change must not wait for that voter, whether it stays or goes.
+func brokenVoter() scenario {
+	s := scenario{scripted: true}
+	for _, target := range []change{changeTo(1, 2, 4), changeTo(1, 2, 3, 4)} {
+		plan := newScript(event(1, simulator.Crash, 3)).ask(1, target).wait(raft.RequestTicks).plan(machines)
+		plan.Fixed = true
+		s.plans = append(s.plans, plan)
+	}
+	s.finish = func(c *cluster) {
+		if config, _ := c.latest(c.nodes[1]); config.Next != 0 && !config.Joint {
+			c.Fail(RulePromote, "Node 1 still has the configuration %v, although the learner 4 has caught up. Only "+
+				"learners must catch up, so the leader must not wait for the voter 3, which is down.", config)
+		}
 	}
 	return s
 }

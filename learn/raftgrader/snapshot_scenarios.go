@@ -75,10 +75,16 @@ func laggingFollower() *script {
 }
 
 func demonstrateSnapshot(parts raft.Parts, seed uint64) *simulator.Result {
-	s := laggingFollower().fault(simulator.Heal).settle().write(1, 1).settle()
+	s := newScript().fault(simulator.Crash, 3).write(1, enoughWrites).settle()
+	s.fault(simulator.Restart, 3).settle().write(1, 1).settle()
 	plan := s.fault(simulator.Crash, 3).wait(2).fault(simulator.Restart, 3).settle().plan(3)
+	return demonstrate(plan, parts, seed)
+}
+
+// demonstrate runs a plan with all clocks running, and without a calm period.
+func demonstrate(plan simulator.Plan, parts raft.Parts, seed uint64) *simulator.Result {
 	plan.Seed = seed
-	return simulator.Run(plan, scenario{scripted: true}.build(parts))
+	return simulator.Run(plan, scenario{finish: func(*cluster) {}}.build(parts))
 }
 
 // retryAfterRestart commits a late copy of a write on a node that knows the write only from its snapshot.

@@ -62,11 +62,28 @@ func (c *cluster) deliverDelayed(n *node, d delayed) {
 	c.Receive(leader.ID, n.ID, envelope{m, c.steps})
 }
 
-// watchedSnapshots checks that the student's filters do not interfere with the messages of earlier steps.
+// watchedSnapshots checks the results of the student's part before the frame acts on them.
 type watchedSnapshots struct {
 	raft.Snapshots
 	cluster *cluster
 	node    *node
+}
+
+func (w watchedSnapshots) Compact(applied int, table func() string) (raft.Snapshot, bool) {
+	n := w.node
+	last := n.LastIndex()
+	snapshot, taken := w.Snapshots.Compact(applied, table)
+	if n.LastIndex() != last {
+		w.cluster.Fail(RuleOnlyApplied, "On node %d, Compact changed the last index of the log from %d to %d. Log[i] "+
+			"must remain the entry with index i. Just return the snapshot, and the frame discards its entries.",
+			n.ID, last, n.LastIndex())
+	}
+	if taken && snapshot.Index > applied {
+		w.cluster.Fail(RuleOnlyApplied, "Node %d had applied its log %s up to index %d, and took a snapshot up to "+
+			"index %d. The table lacks the later entries, and another leader may still replace them.",
+			n.ID, show(n.Log), applied, snapshot.Index)
+	}
+	return snapshot, taken
 }
 
 func (w watchedSnapshots) Outgoing(m raft.Message) raft.Message {
@@ -150,9 +167,8 @@ func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
 	case now != old && isSnapshot && now != in.Snapshot:
 		c.Fail(RuleInstall, "Node %d got the snapshot %+v, but stored %+v.", n.ID, in.Snapshot, now)
 	case now != old && !isSnapshot && now.Index > n.seen.Commit:
-		c.Fail(RuleOnlyApplied, "Node %d had applied its log %s up to index %d, and took a snapshot up to index %d. "+
-			"The table lacks the later entries, and another leader may still replace them.",
-			n.ID, show(n.seen.Log), n.seen.Commit, now.Index)
+		c.Fail(RuleOnlyApplied, "Node %d had applied its log up to index %d, and now has a snapshot up to index %d.",
+			n.ID, n.seen.Commit, now.Index)
 	case !isIntact && startsInside:
 		c.Fail(RuleBelow, "Node %d has a snapshot up to index %d, and got %v. It overwrote discarded entries. Step 12 "+
 			"takes their markers for a conflict, so it must not see such a message.", n.ID, old.Index, in)

@@ -44,7 +44,8 @@ func (m *Membership) Peers() []int {
 }
 
 // Quorum reports whether the nodes for which agrees returns true may decide in the current configuration. This
-// node is not special: it agrees only if agrees says so. Core.Quorum calls this method.
+// node is not special: it agrees only if agrees says so. Do not call m.Core.Quorum here, because it
+// calls this method.
 func (m *Membership) Quorum(agrees func(id int) bool) bool {
 	config := m.At(m.LastIndex())
 	if config.Joint && !hasMajority(config.Next, agrees) {

@@ -83,6 +83,9 @@ func (m *membership) Peers() (peers []int) {
 
 func (m *membership) Quorum(agrees func(id int) bool) bool {
 	p := m.current()
+	if m.is == "counts quorums in its committed configuration" {
+		p = m.phaseAt(m.Commit)
+	}
 	var yes raft.Set
 	for id := 1; id <= m.Nodes; id++ {
 		if agrees(id) {
@@ -202,6 +205,8 @@ func (m *membership) haveCaughtUp(learners raft.Set) bool {
 		return false
 	case "promotes learners only in its own change":
 		return m.began && !slices.ContainsFunc(learners.IDs(), isBehind)
+	case "waits for voters to catch up":
+		return !slices.ContainsFunc((m.current().Next &^ raft.NewSet(m.ID)).IDs(), isBehind)
 	case "waits for only one learner":
 		return !isBehind(learners.IDs()[0])
 	}

@@ -12,6 +12,19 @@ import (
 	grader "github.com/prakashpandey/vegadb/learn/raftgrader"
 )
 
+func TestGrade_AcceptsOtherChoicesOfEarlierStepsInLaterSteps(t *testing.T) {
+	for _, is := range []variant{
+		"asks for votes again", "has only three different timeouts", "restarts its timer at any message of its leader",
+		"appends an empty entry when elected", "commits only on its timer", "compacts eagerly",
+	} {
+		for _, step := range []int{16, 17} {
+			if failure := grader.Grade(is.parts(step)); failure != nil {
+				t.Errorf("step %d, %s: %s\n%s\n%s", step, is, failure.Rule, failure.Detail, failure.Story(30))
+			}
+		}
+	}
+}
+
 // A failure here is a bug in the frame or a false alarm of the grader, which some student would meet.
 func TestSearch_AcceptsEveryMixtureOfCorrectSolutions(t *testing.T) {
 	second := variant("correct").parts(17)

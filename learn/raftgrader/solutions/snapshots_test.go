@@ -27,16 +27,14 @@ type attempt struct {
 
 // newSnapshots returns the constructor for one call of Grade.
 func (v variant) newSnapshots() func(*raft.Core) raft.Snapshots {
-	survivors := map[*raft.Core]map[attempt]protocol.Reply{}
-	byID := map[int]*raft.Core{}
+	survivors := map[int]map[attempt]protocol.Reply{} // by node
 	return func(core *raft.Core) raft.Snapshots {
 		s := &snapshots{Core: core, is: v, replies: map[attempt]protocol.Reply{}}
 		if v == "keeps its sessions in memory across a crash" {
 			if core.Snapshot.Index > 0 {
-				s.replies = survivors[byID[core.ID]]
+				s.replies = survivors[core.ID]
 			}
-			survivors[core] = s.replies
-			byID[core.ID] = core
+			survivors[core.ID] = s.replies
 		}
 		return s
 	}
@@ -99,6 +97,8 @@ func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bo
 		snapshot = raft.Snapshot{Index: s.LastIndex(), Term: s.Log[s.LastIndex()].Term}
 		snapshot.Table = table()
 		snapshot.Sessions = s.encodeSessions()
+	case "shifts its log":
+		s.Log = s.Log[snapshot.Index:]
 	case "forgets the last included term":
 		snapshot.Term = 0
 	case "takes its current term for the last included term":

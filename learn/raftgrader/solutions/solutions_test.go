@@ -120,6 +120,7 @@ var mistakes = []struct {
 	{16, 1, "never compacts", grader.RuleBounded},
 	{16, 1, "compacts only as the leader", grader.RuleBounded},
 	{16, 2, "compacts its whole log", grader.RuleOnlyApplied},
+	{16, 2, "shifts its log", grader.RuleOnlyApplied},
 	{16, 3, "forgets the last included term", grader.RuleExact},
 	{16, 3, "takes its current term for the last included term", grader.RuleExact},
 	{16, 3, "pairs an old index with the current table", grader.RuleExact},
@@ -159,6 +160,7 @@ var mistakes = []struct {
 	{17, 6, "counts a majority of the union", grader.RuleJoint},
 	{17, 6, "accepts either majority", grader.RuleJoint},
 	{17, 6, "counts only the new voters", grader.RuleJoint},
+	{17, 6, "counts quorums in its committed configuration", grader.RuleJoint},
 	{17, 7, "counts all nodes in step 11", grader.RuleUseQuorum},
 	{17, 7, "counts all nodes in step 12", grader.RuleUseQuorum},
 	{17, 7, "counts all nodes in step 13", grader.RuleUseQuorum},
@@ -180,6 +182,7 @@ var mistakes = []struct {
 	{17, 12, "remembers the confirmations of its last term", grader.RuleCatchUp},
 	{17, 13, "never promotes a learner", grader.RulePromote},
 	{17, 13, "promotes learners only in its own change", grader.RulePromote},
+	{17, 13, "waits for voters to catch up", grader.RulePromote},
 	{17, 14, "stays joint as a new leader", grader.RuleLeaveJoint},
 	{17, 15, "waits for a write to commit an inherited configuration", grader.RuleInherit},
 	{17, 15, "proposes an empty command in every tick", grader.RuleInherit},
@@ -266,7 +269,6 @@ func TestGrade_AcceptsSolutionsThatAreWrittenDifferently(t *testing.T) {
 		{12, "commits only on its timer"},
 		{13, "correct"},
 		{16, "correct"},
-		{16, "compacts eagerly"},
 		{17, "correct"},
 	} {
 		t.Run(string(correct.is), func(t *testing.T) {
