@@ -120,8 +120,8 @@ func (c *cluster) checkQuorum(n *node, damage string) {
 			rule = c.ruleForConfiguration(n, n.LastIndex(), other)
 		}
 	}
-	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum returns %t.%s",
-		damage, n.ID, config, supporters, !decides(config, supporters), hint)
+	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum "+
+		"returns %t.%s", damage, n.ID, config, supporters, !decides(config, supporters), hint)
 }
 
 // ruleForConfiguration returns the rule that best explains why a node uses the wrong configuration at an index.

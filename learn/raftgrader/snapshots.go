@@ -80,7 +80,7 @@ func (w watchedSnapshots) Compact(applied int, table func() string) (raft.Snapsh
 	}
 	if taken && snapshot.Index > applied {
 		w.cluster.Fail(RuleOnlyApplied, "Node %d had applied its log %s up to index %d, and took a snapshot up to "+
-			"index %d. The table lacks the later entries, and another leader may still replace them.",
+			"index %d. The later entries are not in the table, and another leader may still replace them.",
 			n.ID, show(n.Log), applied, snapshot.Index)
 	}
 	return snapshot, taken
@@ -108,7 +108,7 @@ func (w watchedSnapshots) Outgoing(m raft.Message) raft.Message {
 func (w watchedSnapshots) Incoming(m raft.Message) raft.Message {
 	n := w.node
 	startsInside := m.Kind == raft.Append && m.PrevIndex < n.Snapshot.Index
-	// As in etcd, a follower may also confirm at once any Append that starts before its commit index.
+	// As in etcd, a follower may also immediately confirm any Append that starts before its commit index.
 	isOld := m.Kind == raft.Append && m.PrevIndex < n.Commit
 	isStale := m.Term < n.Term && m.Kind != raft.Forward && m.Kind != raft.Result
 	out := w.Snapshots.Incoming(m)
@@ -121,7 +121,9 @@ func (w watchedSnapshots) Incoming(m raft.Message) raft.Message {
 
 func (w watchedSnapshots) checkUnchanged(method string, in, out raft.Message) {
 	fields := func(m raft.Message) [10]int {
-		return [...]int{int(m.Kind), m.From, m.To, m.Term, m.LastIndex, m.PrevIndex, m.PrevTerm, m.Commit, m.Index, m.Round}
+		return [...]int{
+int(m.Kind), m.From, m.To, m.Term, m.LastIndex, m.PrevIndex, m.PrevTerm, m.Commit, m.Index, m.Round,
+}
 	}
 	sameContent := in.OK == out.OK && in.Command == out.Command && slices.Equal(in.Entries, out.Entries)
 	if fields(in) != fields(out) || !sameContent {
@@ -278,7 +280,7 @@ func (c *cluster) checkInstallation(n *node, in raft.Message) {
 	case matches && commonPrefix(before, n.Log) < len(before):
 		fail(RuleKeepSuffix, "It may have confirmed the entries that it removed, and the leader counts on them.")
 	case !matches && n.Snapshot != s:
-		fail(RuleInstall, "It lacks the snapshot's last entry, so it must store the snapshot in Snapshot.")
+		fail(RuleInstall, "It does not have the snapshot's last entry, so it must store the snapshot in Snapshot.")
 	case !matches && n.LastIndex() > s.Index:
 		fail(RuleDropSuffix, "The entries after the snapshot followed a different entry, so they cannot be right.")
 	case n.Commit != max(n.seen.Commit, s.Index):
