@@ -164,8 +164,8 @@ func (c *cluster) partsOf(n *node) raft.Parts {
 	parts := c.parts
 	if parts.Snapshots != nil {
 		parts.Snapshots = func(core *raft.Core) raft.Snapshots {
-return watchedSnapshots{c.parts.Snapshots(core), c, n}
-}
+			return watchedSnapshots{c.parts.Snapshots(core), c, n}
+		}
 	}
 	if parts.Membership != nil {
 		parts.Membership = func(core *raft.Core, propose func(raft.Command)) raft.Membership {

@@ -122,8 +122,8 @@ func (w watchedSnapshots) Incoming(m raft.Message) raft.Message {
 func (w watchedSnapshots) checkUnchanged(method string, in, out raft.Message) {
 	fields := func(m raft.Message) [10]int {
 		return [...]int{
-int(m.Kind), m.From, m.To, m.Term, m.LastIndex, m.PrevIndex, m.PrevTerm, m.Commit, m.Index, m.Round,
-}
+			int(m.Kind), m.From, m.To, m.Term, m.LastIndex, m.PrevIndex, m.PrevTerm, m.Commit, m.Index, m.Round,
+		}
 	}
 	sameContent := in.OK == out.OK && in.Command == out.Command && slices.Equal(in.Entries, out.Entries)
 	if fields(in) != fields(out) || !sameContent {
@@ -222,10 +222,11 @@ func (c *cluster) checkCompaction(n *node) {
 // then retries every write.
 func (c *cluster) checkSessions(n *node) {
 	s := n.Snapshot
-	other := c.parts.Snapshots(&raft.Core{
+	core := &raft.Core{
 		ID: n.ID%c.Nodes() + 1, Nodes: c.Nodes(), Rand: rand.New(rand.NewPCG(0, 0)),
 		State: raft.State{Log: []raft.Entry{{}}},
-	})
+	}
+	other := c.parts.Snapshots(core)
 	apply := func(command raft.Command) (reply protocol.Reply, executed bool) {
 		reply = other.Apply(command, func() protocol.Reply {
 			executed = true
@@ -244,6 +245,9 @@ func (c *cluster) checkSessions(n *node) {
 	for _, command := range writes[:len(writes)/3] {
 		apply(command)
 	}
+	core.Log = slices.Clone(n.Core.Log[:s.Index+1]) // as after an installation
+	core.Snapshot = s
+	core.Commit = s.Index
 	other.Restore(s.Sessions)
 	fail := func(format string, args ...any) {
 		c.Fail(RuleKeepSessions, "Node %d took a snapshot up to index %d, and the grader passed its Sessions to the "+
