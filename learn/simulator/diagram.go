@@ -37,25 +37,30 @@ func isRoutine(message any) bool {
 	return ok && m.Routine()
 }
 
-func (s step) String() string {
+func (r *Result) describe(s step) string {
 	switch {
 	case s.node == 0:
 		return fmt.Sprint(s.content)
 	case s.kind == tickStep:
-		return fmt.Sprintf("node %d: its clock ticks", s.node)
+		return r.name(s.node) + ": its clock ticks"
+	case s.kind == messageStep && r.namer != nil:
+		return fmt.Sprintf("%s ← %s: %v", r.name(s.node), r.name(s.from), s.content)
 	case s.kind == messageStep:
 		return fmt.Sprintf("node %d ← %d: %v", s.node, s.from, s.content)
 	case s.kind == requestStep:
-		return fmt.Sprintf("node %d: %v", s.node, s.content)
+		return fmt.Sprintf("%s: %v", r.name(s.node), s.content)
 	}
-	return fmt.Sprintf("node %d %v", s.node, s.content)
+	return fmt.Sprintf("%s %v", r.name(s.node), s.content)
 }
 
 // rows returns the indexes of the last steps that are worth showing, and how many earlier ones there are.
 func (r *Result) rows(limit int) (rows []int, omitted int) {
 	shown := make([]bool, len(r.trace))
 	for i, s := range slices.Backward(r.trace) {
-		quiet := s.kind == tickStep || (s.kind == messageStep && isRoutine(s.content))
+		if r.namer != nil && s.tick == 0 && i < len(r.trace)-1 {
+			continue // Showing the first start of a node would give it a lane.
+		}
+		quiet := s.kind == tickStep || isRoutine(s.content)
 		if shown[i] || !quiet || s.changed || len(s.notes) > 0 || i == len(r.trace)-1 {
 			rows = append(rows, i)
 			if s.kind == messageStep {
@@ -74,7 +79,7 @@ func (r *Result) Story(limit int) string {
 	rows, _ := r.rows(limit)
 	for _, i := range rows {
 		s := r.trace[i]
-		fmt.Fprintf(&b, "  tick %3d  %v", s.tick, s)
+		fmt.Fprintf(&b, "  tick %3d  %v", s.tick, r.describe(s))
 		if s.changed && s.state.Text != crashed {
 			fmt.Fprintf(&b, "  ⇒ %s", strings.TrimSuffix(s.state.Text+"; "+s.state.Detail, "; "))
 		}
@@ -109,12 +114,13 @@ const diagramStyle = `
 .run .network { fill: var(--odd); opacity: .15; } .run .broken { fill: var(--bad); opacity: .15; }
 `
 
-func laneX(node int) int { return firstLane + (node-1)*laneWidth }
+func laneX(lane int) int { return firstLane + (lane-1)*laneWidth }
 
 // SVG returns a space-time diagram of the run: each node is a vertical line, and time runs downwards.
 func (r *Result) SVG() string {
 	rows, _ := r.rows(maxRows)
-	width := laneX(r.Plan.Nodes+1) + textWidth
+	nodes, lane := r.lanes(rows)
+	width := laneX(len(nodes)+1) + textWidth
 	height := firstRow + len(rows)*rowHeight
 	var bands, lines, texts strings.Builder // three layers
 	line := func(class string, x1, y1, x2, y2 int) {
@@ -130,8 +136,8 @@ func (r *Result) SVG() string {
 	}
 	text("soft", 4, 18, "tick", 4)
 	states := make([]State, r.Plan.Nodes+1)
-	for node := 1; node <= r.Plan.Nodes; node++ {
-		text("who", laneX(node), 18, fmt.Sprint("node ", node), 10)
+	for _, node := range nodes {
+		text("who", laneX(lane[node]), 18, r.name(node), 16)
 	}
 	rowY := map[int]int{}
 	taken := obstacles{}
@@ -141,7 +147,7 @@ func (r *Result) SVG() string {
 			states[r.trace[next].node] = r.trace[next].state
 		}
 		s := r.trace[i]
-		x, y := laneX(s.node), firstRow+row*rowHeight
+		x, y := laneX(lane[s.node]), firstRow+row*rowHeight
 		rowY[i] = y
 		band := "row"
 		if r.Rule != "" && row == len(rows)-1 {
@@ -150,37 +156,37 @@ func (r *Result) SVG() string {
 			band = "network"
 		}
 		fmt.Fprintf(&bands, `<rect class="%s" y="%d" width="%d" height="%d"/>`, band, y-rowHeight/2, width, rowHeight)
-		for node := 1; node <= r.Plan.Nodes; node++ {
-			line(laneClass(states[node]), laneX(node), y, laneX(node), y+rowHeight)
+		for _, node := range nodes {
+			line(laneClass(states[node]), laneX(lane[node]), y, laneX(lane[node]), y+rowHeight)
 		}
 		if row == 0 || r.trace[rows[row-1]].tick != s.tick {
 			text("soft", 4, y+4, fmt.Sprint(s.tick), 6)
 		}
 		if len(s.notes) == 0 {
-			text("", width-textWidth, y+4, s.String(), textLength)
+			text("", width-textWidth, y+4, r.describe(s), textLength)
 		} else {
-			text("", width-textWidth, y-2, s.String(), textLength)
+			text("", width-textWidth, y-2, r.describe(s), textLength)
 			text("note", width-textWidth, y+12, strings.Join(s.notes, "; "), textLength)
 		}
 		if s.node == 0 {
 			continue
 		}
 		fmt.Fprintf(&texts, `<circle cx="%d" cy="%d" r="3.5"/>`, x, y)
-		taken[s.node] = append(taken[s.node], float64(y))
+		taken[lane[s.node]] = append(taken[lane[s.node]], float64(y))
 		if s.changed || row == len(rows)-1 {
 			text("", x+9, y-2, s.state.Text, 24)
 			text("soft", x+9, y+12, s.state.Detail, 24)
 		}
 		if s.kind == messageStep {
-			a := arrow{from: s.from, to: s.node, top: max(rowY[s.cause], firstRow-rowHeight/2), bottom: y}
+			a := arrow{from: lane[s.from], to: lane[s.node], top: max(rowY[s.cause], firstRow-rowHeight/2), bottom: y}
 			fmt.Fprintf(&lines, `<path class="message" d="%s"/>`+"\n", taken.route(a).path())
 		}
 		for _, p := range s.lost {
 			if !isRoutine(p.message) {
-				end := x + (laneX(p.to)-x)/17 // Short and steep, to stay clear of the other arrows.
+				end := x + (laneX(lane[p.to])-x)/17 // Short and steep, to stay clear of the other arrows.
 				line("lost", x, y, end, y+23)
-				fmt.Fprintf(&texts, `<text class="bad" x="%d" y="%d">×<title>lost on its way to node %d: %s`+
-					`</title></text>`, end-4, y+28, p.to, html.EscapeString(fmt.Sprint(p.message)))
+				fmt.Fprintf(&texts, `<text class="bad" x="%d" y="%d">×<title>lost on its way to %s: %s`+
+					`</title></text>`, end-4, y+28, r.name(p.to), html.EscapeString(fmt.Sprint(p.message)))
 			}
 		}
 	}
@@ -204,6 +210,10 @@ func laneClass(state State) string {
 func (r *Result) HTML(title string) string {
 	legend := r.origin() + " Time runs downwards. A green line is a leader, a dotted line is a crashed node, and" +
 		" × is a lost message. Routine messages that change nothing are left out."
+	if r.namer != nil {
+		legend = strings.Replace(legend, "A green line is a leader, a dotted line is a crashed node,",
+			"A dotted line is a crashed node,", 1)
+	}
 	if _, omitted := r.rows(maxRows); omitted > 0 {
 		legend += fmt.Sprintf(" So are the first %d steps.", omitted)
 	}

@@ -19,6 +19,7 @@ type Result struct {
 
 	end   int // the tick in which the run was stopped
 	trace []step
+	namer Namer // nil if the nodes only have numbers
 }
 
 // Find runs the plans, and returns the first failure after shrinking it. It returns nil if all runs pass.

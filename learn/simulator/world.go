@@ -87,6 +87,7 @@ func run(plan Plan, build Build, tracing bool) *Result {
 		w.nodes[node].random = rand.New(rand.NewPCG(mix(plan.Seed), mix(uint64(node))))
 	}
 	w.system = build(w)
+	w.result.namer, _ = w.system.(Namer)
 	w.runTicks()
 	return w.result
 }
@@ -198,7 +199,7 @@ func (w *World) execute(event Event) {
 			w.nodes[node].cutOff = event.Kind == Cut && slices.Contains(nodes, node)
 		}
 		if event.Kind == Cut && len(nodes) > 0 {
-			announce(fmt.Sprintf("the network is cut between the nodes %v and the others", nodes))
+			announce(fmt.Sprintf("the network is cut between %s and the others", w.result.names(nodes)))
 		} else if wasCut {
 			announce("the cut is healed")
 		}

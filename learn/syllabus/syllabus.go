@@ -25,4 +25,6 @@ var Steps = []Step{
 	{12, "12-replication", "replication/replication.go", ""},
 	{13, "13-raft-store", "safety/safety.go", ""},
 	{14, "14-gossip", "gossip/replica.go", ""},
+	{18, "18-shards", "shards/shards.go", ""},
+	{19, "19-transactions", "txn/txn.go", ""},
 }

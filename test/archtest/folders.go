@@ -142,6 +142,8 @@ var mayImport = map[string]string{
 	"learn/15-tradeoffs": "learn/... . app cluster/status node testkit/simnet",
 	"learn/killtest":     "learn/... testkit/... tools/history",
 
+	"learn/19-transactions/grader": "learn/... tools/history tools/listappend",
+
 	// Tests and helpers for the build.
 	"testkit/enginetest/harness": testedProduct + "testkit/... engine/... request server/...",
 

@@ -1,0 +1,132 @@
+package grader
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
+)
+
+// ClientRequest asks a client to append a text that is unique in the run, or to get a key if Text is empty.
+// A client that is busy begins the request after its earlier ones.
+type ClientRequest struct{ Key, Text string }
+
+func (r ClientRequest) kind() shards.Kind {
+	if r.Text == "" {
+		return shards.Get
+	}
+	return shards.Append
+}
+
+func (r ClientRequest) String() string {
+	if r.Text == "" {
+		return "Get " + r.Key
+	}
+	return fmt.Sprintf("Append %s to %s", r.Text, r.Key)
+}
+
+// deadline is the moment by which a client must have finished its requests.
+type deadline struct{}
+
+func (deadline) String() string { return "the request should have finished by now" }
+
+// watchedClient gives a client its requests, and checks its operations and results.
+type watchedClient struct {
+	Client
+	judge    *Judge
+	node, id int
+	queue    []ClientRequest // the first one is in progress
+
+	// These fields describe the request in progress.
+	before  string // the key's value when it began
+	seq     int    // of its attempts, or 0 before the first one
+	replied bool   // whether any OK has arrived since it began
+	floor   int    // the sequence number of the previous Append
+}
+
+func (w *watchedClient) enqueue(r ClientRequest) {
+	w.queue = append(w.queue, r)
+	if len(w.queue) == 1 {
+		w.begin()
+	}
+}
+
+func (w *watchedClient) begin() {
+	r := w.queue[0]
+	w.before = w.judge.values[r.Key]
+	w.seq = 0
+	w.replied = false
+	w.Begin(r.kind(), r.Key, r.Text)
+	w.collect()
+}
+
+func (w *watchedClient) Tick(send func(int, shards.Op)) {
+	w.Client.Tick(func(group int, op shards.Op) {
+		w.checkSend(op)
+		send(group, op)
+	})
+	w.collect()
+}
+
+func (w *watchedClient) checkSend(op shards.Op) {
+	world := w.judge.world
+	if len(w.queue) == 0 {
+		world.Fail(RuleRetry, "The client sent \"%v\", although it has no request in progress.", op)
+		return
+	}
+	switch r := w.queue[0]; {
+	case op.Kind != r.kind() || op.Key != r.Key || op.Value != r.Text || op.Client != w.id:
+		world.Fail(RuleRetry, "Client %d sent \"%v\" for the request \"%v\".", w.id, op, r)
+	case op.Kind == shards.Get: // Executing a Get twice does no harm.
+	case w.seq != 0 && op.Seq != w.seq:
+		world.Fail(RuleRetry, "The client sent \"%v\", but an earlier attempt had the sequence number %d. If that "+
+			"attempt was executed, or is still on its way, the text is appended twice.", op, w.seq)
+	case op.Seq <= w.floor:
+		world.Fail(RuleRetry, "The client sent \"%v\", but a new Append needs a sequence number above %d.", op, w.floor)
+	default:
+		w.seq = op.Seq
+	}
+}
+
+func (w *watchedClient) Receive(group int, op shards.Op, reply shards.Reply) {
+	w.replied = w.replied || reply.Status == shards.OK
+	w.Client.Receive(group, op, reply)
+	w.collect()
+}
+
+// collect checks the result of the request in progress if there is one, and then begins the next request.
+//
+// The judge knows the order in which the Appends took effect, and values only grow. So it does not have to search
+// for a linearization: a Get must return a value that the key had at some moment during the request.
+func (w *watchedClient) collect() {
+	if len(w.queue) == 0 {
+		return
+	}
+	value, done := w.Result()
+	if !done {
+		return
+	}
+	j := w.judge
+	r := w.queue[0]
+	name := j.Name(w.node)
+	j.report("%s: %v returns %q", name, r, value)
+	now := j.values[r.Key]
+	switch e := j.executionOf(shards.Op{Client: w.id, Seq: w.seq}); {
+	case !w.replied:
+		j.world.Fail(RuleLinearizable, "%s's request \"%v\" is done, although no group has replied OK.", name, r)
+	case r.kind() == shards.Get:
+		if !strings.HasPrefix(value, w.before) || !strings.HasPrefix(now, value) {
+			j.world.Fail(RuleLinearizable, "%s's request \"%v\" returned %q. The value was %q when the request "+
+				"began, and is %q now.", name, r, value, w.before, now)
+		}
+	case e == nil:
+		j.world.Fail(RuleLinearizable, "%s's request \"%v\" is done, although no group has executed it.", name, r)
+	case value != e.value:
+		j.world.Fail(RuleLinearizable, "%s's request \"%v\" returned %q instead of %q.", name, r, value, e.value)
+	}
+	w.floor = max(w.floor, w.seq)
+	w.queue = w.queue[1:]
+	if len(w.queue) > 0 {
+		w.begin()
+	}
+}

@@ -1,0 +1,242 @@
+package grader
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
+)
+
+// applyScripted applies an operation of the first part. It skips operations that no correct mover or client could
+// have sent, which appear when shrinking removes their predecessors.
+func (j *Judge) applyScripted(group int, op shards.Op) {
+	m := j.moves[op.Move]
+	if op.Kind == shards.Freeze && j.server[op.Shard] == group &&
+		j.latest.applied == shards.Drop && op.Move > j.latest.Number {
+		m = j.addMove(shards.Move{Number: op.Move, Shard: op.Shard, From: group})
+	}
+	possible := true
+	switch op.Kind {
+	case shards.Append:
+		possible = op.Seq > j.lastSeq[op.Client] || j.executionOf(op) != nil
+	case shards.Freeze:
+		possible = m != nil
+	case shards.Install:
+		possible = m != nil
+		if possible {
+			m.To = group
+			op.Data = m.data
+		}
+	case shards.Drop:
+		possible = m != nil && m.applied >= shards.Install
+	}
+	if !possible {
+		j.world.Note("the grader skips this operation")
+		return
+	}
+	j.cluster.Apply(group, op)
+}
+
+func (j *Judge) addMove(m shards.Move) *move {
+	j.latest = &move{Move: m}
+	j.moves[m.Number] = j.latest
+	return j.latest
+}
+
+func (j *Judge) isFrozen(group, shard int) bool {
+	m := j.latest
+	return m.From == group && m.Shard == shard && (m.applied == shards.Freeze || m.applied == shards.Install)
+}
+
+func (j *Judge) executionOf(op shards.Op) *execution {
+	i := slices.IndexFunc(j.executed, func(e execution) bool { return e.op.Client == op.Client && e.op.Seq == op.Seq })
+	if i < 0 {
+		return nil
+	}
+	return &j.executed[i]
+}
+
+// Applied checks a group's reply, and then the state that the operation has left behind.
+func (j *Judge) Applied(group int, op shards.Op, reply shards.Reply, replica Group) {
+	j.world.Note("replies %v", reply)
+	c := check{Judge: j, group: group, op: op, replica: replica}
+	if op.Kind == shards.Get || op.Kind == shards.Append {
+		c.clientOp(reply)
+	} else {
+		c.moveOp(reply)
+	}
+	for shard, server := range j.server {
+		if server == group {
+			c.probeServed(shard)
+		} else {
+			c.probeNotServed(shard)
+		}
+	}
+}
+
+// check examines a group that has just applied op.
+type check struct {
+	*Judge
+	group   int
+	op      shards.Op
+	replica Group
+	// harmless is the rule according to which op must not change anything, or "" if op has an effect.
+	harmless string
+}
+
+func (c *check) expect(rule string, got, want shards.Reply) {
+	if got.Status != want.Status || got.Value != want.Value {
+		c.world.Fail(rule, "Group %d replied \"%v\" to \"%v\". The correct reply is \"%v\".", c.group, got, c.op, want)
+	}
+}
+
+func (c *check) clientOp(reply shards.Reply) {
+	op := c.op
+	shard := shards.ShardOf(op.Key)
+	var earlier *execution
+	if op.Kind == shards.Append {
+		earlier = c.executionOf(op)
+	}
+	switch {
+	case earlier != nil && (c.server[shard] == c.group || reply.Status == shards.OK):
+		c.harmless = RuleOnce
+		if op.Seq == c.lastSeq[op.Client] { // Nobody is waiting for the reply to an older Append.
+			c.expect(RuleOnce, reply, shards.Reply{Status: shards.OK, Value: earlier.value})
+		}
+	case c.server[shard] != c.group:
+		c.harmless = RuleRejected
+		c.rejected[op.Value] = true
+		c.expect(c.ruleAgainstServing(shard), reply, shards.Reply{Status: shards.WrongGroup})
+	case op.Kind == shards.Get:
+		c.expect(RuleServe, reply, shards.Reply{Status: shards.OK, Value: c.values[op.Key]})
+	default:
+		c.values[op.Key] += op.Value
+		c.lastSeq[op.Client] = op.Seq
+		c.executed = append(c.executed, execution{op, c.values[op.Key]})
+		rule := RuleServe
+		if c.rejected[op.Value] {
+			rule = RuleRejected
+		}
+		c.expect(rule, reply, shards.Reply{Status: shards.OK, Value: c.values[op.Key]})
+	}
+}
+
+func (c *check) moveOp(reply shards.Reply) {
+	op := c.op
+	m := c.moves[op.Move]
+	if op.Kind <= m.applied {
+		c.harmless = RuleRepeat
+	} else {
+		m.applied = op.Kind
+		switch op.Kind {
+		case shards.Freeze:
+			c.server[op.Shard] = 0
+			m.data = reply.Data
+		case shards.Install:
+			c.server[op.Shard] = c.group
+		}
+	}
+
+	if op.Kind == shards.Freeze && m.applied == shards.Drop {
+		if c.server[op.Shard] == c.group {
+			c.probeServed(op.Shard) // Freezing the shard again would be worse than a wrong reply.
+		}
+		c.expect(RuleDelete, reply, shards.Reply{Status: shards.Dropped})
+		return
+	}
+	rule := [...]string{shards.Freeze: RuleFreeze, shards.Install: RuleTransfer, shards.Drop: RuleDelete}[op.Kind]
+	if reply.Status != shards.OK {
+		c.world.Fail(rule, "Group %d replied \"%v\" to \"%v\". The correct status is OK.", c.group, reply, op)
+	}
+	if op.Kind == shards.Freeze && !equal(reply.Data, m.data) {
+		c.world.Fail(rule, "Group %d first returned %+v for \"%v\", and now %+v.", c.group, m.data, op, reply.Data)
+	}
+}
+
+func equal(a, b shards.Data) bool {
+	return maps.Equal(a.Values, b.Values) && maps.Equal(a.Sessions, b.Sessions)
+}
+
+func (c *check) ruleAgainstServing(shard int) string {
+	if c.isFrozen(c.group, shard) {
+		return RuleFreeze
+	}
+	return RuleOneOwner
+}
+
+// fail reports that a shard is in the wrong state. rule applies unless op should not have touched the shard at all.
+func (c *check) fail(rule string, shard int, format string, args ...any) {
+	isMove := c.op.Kind >= shards.Freeze
+	switch {
+	case isMove && c.op.Shard != shard && c.server[shard] == c.group:
+		rule = RuleOthers
+	case c.harmless != "" && (isMove || shards.ShardOf(c.op.Key) == shard):
+		rule = c.harmless
+	case c.op.Kind == shards.Install && c.op.Shard == shard:
+		rule = RuleTransfer
+	}
+	c.world.Fail(rule, "After \"%v\", group %d %s.", c.op, c.group, fmt.Sprintf(format, args...))
+}
+
+// probeServed tests the values and the sessions of a shard that the group must serve.
+func (c *check) probeServed(shard int) {
+	c.probeValues(RuleServe, shard, "would reply")
+	for _, e := range c.executed {
+		if shards.ShardOf(e.op.Key) != shard {
+			continue
+		}
+		reply := c.replica.Apply(e.op)
+		if e.op.Seq == c.lastSeq[e.op.Client] && (reply.Status != shards.OK || reply.Value != e.value) {
+			c.fail(RuleOnce, shard, "would reply \"%v\" to a retry of \"%v\". The original reply was \"OK %s\"",
+				reply, e.op, e.value)
+		}
+	}
+	c.probeValues(RuleOnce, shard, "would execute a late copy of an earlier Append again, and then reply")
+}
+
+func (c *check) probeValues(rule string, shard int, verb string) {
+	for _, key := range keys {
+		if shards.ShardOf(key) != shard {
+			continue
+		}
+		want := shards.Reply{Status: shards.OK, Value: c.values[key]}
+		if got := c.replica.Apply(probe(shards.Get, key)); got.Status != want.Status || got.Value != want.Value {
+			c.fail(rule, shard, "%s \"%v\" to a Get of %s in shard %d. The correct reply is \"%v\"",
+				verb, got, key, shard, want)
+		}
+	}
+}
+
+// probe returns an operation from a client that takes no other part in the run.
+func probe(kind shards.Kind, key string) shards.Op {
+	op := shards.Op{Kind: kind, Key: key, Client: 1000 + 2*int(key[0]) + int(kind), Seq: 1}
+	if kind == shards.Append {
+		op.Value = "<0>"
+	}
+	return op
+}
+
+// probeNotServed tests a shard that the group must have frozen, or must not have at all.
+func (c *check) probeNotServed(shard int) {
+	if m := c.latest; c.isFrozen(c.group, shard) {
+		freeze := shards.Op{Kind: shards.Freeze, Shard: shard, Move: m.Number}
+		if reply := c.replica.Apply(freeze); reply.Status != shards.OK || !equal(reply.Data, m.data) {
+			c.fail(RuleFreeze, shard, "would reply \"%v\" to a retry of \"%v\", with the data %+v. The first reply "+
+				"was OK, with %+v", reply, freeze, reply.Data, m.data)
+		}
+	} else if c.op.Kind >= shards.Freeze && c.op.Shard == shard {
+		for _, e := range c.executed {
+			if shards.ShardOf(e.op.Key) == shard && holds(c.replica, e.op.Value) {
+				c.fail(RuleDelete, shard, "has the text %s of key %s in its memory, although shard %d has left",
+					e.op.Value, e.op.Key, shard)
+			}
+		}
+	}
+	for _, kind := range []shards.Kind{shards.Get, shards.Append} {
+		if reply := c.replica.Apply(probe(kind, keys[shard])); reply.Status != shards.WrongGroup {
+			c.fail(c.ruleAgainstServing(shard), shard, "would reply \"%v\" to %s of %s, although it must not serve "+
+				"shard %d", reply, [...]string{shards.Get: "a Get", shards.Append: "an Append"}[kind], keys[shard], shard)
+		}
+	}
+}

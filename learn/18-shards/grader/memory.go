@@ -1,0 +1,58 @@
+package grader
+
+import (
+	"bytes"
+	"reflect"
+	"strings"
+)
+
+// holds reports whether text occurs anywhere in the memory that is reachable from root. No reply can show that a
+// group has really deleted a shard, and this test works for any choice of data structures.
+func holds(root any, text string) bool {
+	s := search{text: text, visited: map[reference]bool{}}
+	return s.finds(reflect.ValueOf(root))
+}
+
+type search struct {
+	text    string
+	visited map[reference]bool
+}
+
+// reference includes the type, because a struct and its first field have the same address.
+type reference struct {
+	address uintptr
+	of      reflect.Type
+}
+
+func (s search) finds(v reflect.Value) bool {
+	if v.Kind() == reflect.Pointer || v.Kind() == reflect.Map {
+		r := reference{v.Pointer(), v.Type()}
+		if s.visited[r] {
+			return false
+		}
+		s.visited[r] = true
+	}
+	found := false
+	switch v.Kind() {
+	case reflect.String:
+		found = strings.Contains(v.String(), s.text)
+	case reflect.Pointer, reflect.Interface:
+		found = s.finds(v.Elem())
+	case reflect.Struct:
+		for i := range v.NumField() {
+			found = found || s.finds(v.Field(i))
+		}
+	case reflect.Slice, reflect.Array:
+		if v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8 {
+			return bytes.Contains(v.Bytes(), []byte(s.text))
+		}
+		for i := range v.Len() {
+			found = found || s.finds(v.Index(i))
+		}
+	case reflect.Map:
+		for entries := v.MapRange(); entries.Next(); {
+			found = found || s.finds(entries.Key()) || s.finds(entries.Value())
+		}
+	}
+	return found
+}

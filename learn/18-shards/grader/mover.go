@@ -1,0 +1,138 @@
+package grader
+
+import (
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
+)
+
+// MoveRequest asks a mover to start a move.
+type MoveRequest struct{ Shard, To int }
+
+func (r MoveRequest) String() string {
+	return fmt.Sprintf("Start moving shard %d to group %d", r.Shard, r.To)
+}
+
+func (j *Judge) start(mover Mover, r MoveRequest) {
+	if owner := j.config.Owners[r.Shard]; !j.config.Moving() && owner != r.To {
+		j.starting = shards.Move{Number: j.config.Number + 1, Shard: r.Shard, From: owner, To: r.To}
+	}
+	mover.Start(r.Shard, r.To)
+	if j.starting != (shards.Move{}) {
+		j.world.Fail(RuleRecord, "Start returned without recording the move %+v in the register.", j.starting)
+	}
+}
+
+// register is a [shards.Register] that checks every change.
+type register struct{ judge *Judge }
+
+func (r register) Load() shards.Config { return r.judge.config }
+
+func (r register) CompareAndSwap(number int, next shards.Config) bool {
+	j := r.judge
+	if number != j.config.Number {
+		return false
+	}
+	next.Number = number + 1
+	if j.config.Moving() {
+		j.checkProgress(next)
+	} else {
+		j.checkRecord(next)
+	}
+	j.config = next
+	if m := next.Move; next.Moving() {
+		j.report("configuration %d: owners %v, moving shard %d from group %d to %d",
+			next.Number, next.Owners, m.Shard, m.From, m.To)
+	} else {
+		j.report("configuration %d: owners %v", next.Number, next.Owners)
+	}
+	return true
+}
+
+// checkRecord checks a change of the register while no move is in progress.
+func (j *Judge) checkRecord(next shards.Config) {
+	switch {
+	case next.Move != j.starting && j.starting == (shards.Move{}):
+		j.world.Fail(RuleRecord, "The move %+v was recorded, although no shard needs to move.", next.Move)
+	case next.Move != j.starting:
+		j.world.Fail(RuleRecord, "Start recorded the move %+v instead of %+v.", next.Move, j.starting)
+	case next.Owners != j.config.Owners:
+		j.world.Fail(RuleComplete, "The owners changed from %v to %v, although no group has installed a shard for "+
+			"this change.", j.config.Owners, next.Owners)
+	case next.Moving():
+		j.addMove(next.Move)
+		j.starting = shards.Move{}
+	}
+}
+
+// checkProgress checks a change of the register during a move.
+func (j *Judge) checkProgress(next shards.Config) {
+	m := j.latest
+	moved := j.config.Owners
+	moved[m.Shard] = m.To
+	switch {
+	case next.Moving() && next.Move != m.Move:
+		j.world.Fail(RuleRecord, "The unfinished move %+v was replaced by %+v.", m.Move, next.Move)
+	case next.Moving() && next.Owners == j.config.Owners:
+	case m.applied < shards.Install:
+		j.world.Fail(RuleComplete, "The configuration changed before group %d had applied the Install of move %d.",
+			m.To, m.Number)
+	case next.Owners != moved:
+		j.world.Fail(RuleComplete, "After move %d, the owners must be %v, but they are %v.", m.Number, moved, next.Owners)
+	case !next.Moving() && m.applied < shards.Drop:
+		j.world.Fail(RuleComplete, "Move %d was cleared before group %d had applied its Drop. If the mover crashes "+
+			"now, nobody will ever delete the old copy.", m.Number, m.From)
+	}
+}
+
+// watchedMover checks that a mover acts only on what it has learned since its start.
+type watchedMover struct {
+	Mover
+	judge     *Judge
+	hasData   map[int]bool // the moves for which it has received the frozen data
+	installed map[int]bool // the moves for which a reply has told it that Install has committed
+}
+
+func (w *watchedMover) Tick(send func(int, shards.Op)) {
+	w.Mover.Tick(func(group int, op shards.Op) {
+		w.checkSend(group, op)
+		send(group, op)
+	})
+}
+
+func (w *watchedMover) checkSend(group int, op shards.Op) {
+	j := w.judge
+	m := j.moves[op.Move]
+	if m == nil || op.Shard != m.Shard || op.Kind < shards.Freeze || op.Kind > shards.Drop {
+		j.world.Fail(RuleFollow, "The mover sent \"%v\", which belongs to no move that the register has recorded.", op)
+		return
+	}
+	receiver := m.From
+	if op.Kind == shards.Install {
+		receiver = m.To
+	}
+	published := j.config.Move != m.Move || j.config.Owners[m.Shard] == m.To
+	const hint = "Does it mistake a late reply for a current one, or keep state in a global variable?"
+	switch {
+	case group != receiver:
+		j.world.Fail(RuleFollow, "The mover sent \"%v\" to group %d instead of group %d.", op, group, receiver)
+	case op.Kind == shards.Install && !w.hasData[op.Move]:
+		j.world.Fail(RuleInstall, "The mover sent \"%v\", but has not received the data of that move since it "+
+			"started. %s", op, hint)
+	case op.Kind == shards.Install && !equal(op.Data, m.data):
+		j.world.Fail(RuleInstall, "The mover sent \"%v\" with %+v, but the frozen shard contains %+v.",
+			op, op.Data, m.data)
+	case op.Kind == shards.Drop && !w.installed[op.Move] && !published:
+		j.world.Fail(RuleDrop, "The mover sent \"%v\", but nothing since its start has told it that group %d has "+
+			"the shard. %s", op, m.To, hint)
+	}
+}
+
+func (w *watchedMover) Receive(group int, op shards.Op, reply shards.Reply) {
+	if op.Kind == shards.Freeze && reply.Status == shards.OK {
+		w.hasData[op.Move] = true
+	} else {
+		w.installed[op.Move] = true
+	}
+	w.Mover.Receive(group, op, reply)
+}

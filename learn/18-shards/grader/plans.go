@@ -1,0 +1,168 @@
+package grader
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
+	"github.com/prakashpandey/vegadb/learn/groups"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// calm is the number of ticks in which all work must finish after the faults. It leaves enough time for drivers
+// that send only on every third Tick.
+const calm = 150 * groups.Period
+
+// Grade returns the first run in which a solution breaks a rule, or nil. Each of the three parts has scripted runs,
+// followed by the given number of random ones.
+func Grade(s Solution, seeds int) *simulator.Result {
+	return simulator.Find(slices.Concat(groupPlans(seeds), moverPlans(seeds), clientPlans(seeds)), s.Build)
+}
+
+func text(number int) string { return fmt.Sprintf("<%d>", number) }
+
+func groupPlans(seeds int) []simulator.Plan {
+	get := func(group int, key string) simulator.Event {
+		return groups.At(0, group, shards.Op{Kind: shards.Get, Key: key, Client: 3, Seq: 1})
+	}
+	add := func(group int, key string, seq int) simulator.Event {
+		return groups.At(0, group, shards.Op{Kind: shards.Append, Key: key, Value: text(seq), Client: 1, Seq: seq})
+	}
+	step := func(group int, kind shards.Kind, move int) simulator.Event {
+		return groups.At(0, group, shards.Op{Kind: kind, Move: move})
+	}
+	// Shard 0 moves to group 2, back to group 1, and on to group 3. Clients try both groups along the way.
+	story := []simulator.Event{
+		get(1, "a"), add(1, "a", 1), add(1, "b", 2), add(1, "d", 3), add(2, "a", 4),
+		step(1, shards.Freeze, 1), add(1, "a", 4), step(2, shards.Install, 1), add(2, "a", 4), step(1, shards.Drop, 1),
+		step(2, shards.Freeze, 3), add(1, "a", 5), step(1, shards.Install, 3), step(2, shards.Drop, 3), add(1, "a", 5),
+		step(1, shards.Freeze, 5), step(3, shards.Install, 5), step(1, shards.Drop, 5), get(3, "a"),
+	}
+	plans := []simulator.Plan{groups.Script(0, story...)}
+	// Each operation arrives again at each later moment.
+	for i, again := range story {
+		for later := i + 1; later <= len(story); later++ {
+			plans = append(plans, groups.Script(0, slices.Insert(slices.Clone(story), later, again)...))
+		}
+	}
+	for seed := range uint64(seeds) {
+		plans = append(plans, randomScript(seed+1))
+	}
+	return plans
+}
+
+// randomScript mixes moves, the operations of two clients, and copies of earlier operations.
+func randomScript(seed uint64) simulator.Plan {
+	random := rand.New(rand.NewPCG(seed, 0))
+	var events, moving []simulator.Event
+	owners := firstOwners
+	for number := 1; number <= 80; number++ {
+		key := keys[random.IntN(len(keys))]
+		shard := shards.ShardOf(key)
+		switch choice := random.IntN(10); {
+		case choice < 3 && len(events) > 0:
+			events = append(events, events[random.IntN(len(events))])
+		case choice < 6:
+			op := shards.Op{Kind: shards.Get, Key: key, Client: 1 + random.IntN(2), Seq: number}
+			if random.IntN(4) > 0 {
+				op.Kind = shards.Append
+				op.Value = text(number)
+			}
+			events = append(events, groups.At(0, 1+random.IntN(groups.Count), op), groups.At(0, owners[shard], op))
+		case len(moving) > 0:
+			events = append(events, moving[0])
+			moving = moving[1:]
+		default:
+			from := owners[shard]
+			owners[shard] = 1 + (from+random.IntN(groups.Count-1))%groups.Count
+			events = append(events, groups.At(0, from, shards.Op{Kind: shards.Freeze, Shard: shard, Move: number}))
+			moving = []simulator.Event{
+				groups.At(0, owners[shard], shards.Op{Kind: shards.Install, Shard: shard, Move: number}),
+				groups.At(0, from, shards.Op{Kind: shards.Drop, Shard: shard, Move: number}),
+			}
+		}
+	}
+	return groups.Script(seed, events...)
+}
+
+var allEffects = []groups.Effect{groups.Lose, groups.Crash, groups.Delay, groups.Duplicate}
+
+func moverPlans(seeds int) []simulator.Plan {
+	write := func(tick, group, seq int) simulator.Event {
+		return groups.At(tick, group, shards.Op{Kind: shards.Append, Key: "a", Value: text(seq), Client: 9, Seq: seq})
+	}
+	// Shard 0 moves there and back, and then the empty shard 2 moves. Two of the requests must be ignored.
+	alone := simulator.Plan{Nodes: Mover1, Ticks: 60, Calm: calm, Events: []simulator.Event{
+		write(1, 1, 1),
+		groups.At(1, Mover1, MoveRequest{0, 1}),
+		groups.At(2, Mover1, MoveRequest{0, 2}),
+		groups.At(5, Mover1, MoveRequest{1, 3}),
+		write(16, 2, 2),
+		groups.At(17, Mover1, MoveRequest{0, 1}),
+		groups.At(35, Mover1, MoveRequest{2, 3}),
+	}}
+	together := alone
+	together.Nodes = Mover2
+	return slices.Concat(
+		[]simulator.Plan{alone},
+		groups.Sweep(alone, 18, 24, allEffects...),
+		groups.Sweep(together, 14, 24, groups.Crash, groups.Delay),
+		randomPlans(seeds, func(random *rand.Rand, _ int) simulator.Event { return randomMove(random) }),
+	)
+}
+
+func clientPlans(seeds int) []simulator.Plan {
+	// Ana and Ben use the same key while its shard moves.
+	busy := simulator.Plan{Nodes: Ben, Ticks: 50, Calm: calm, Events: []simulator.Event{
+		groups.At(1, Ana, ClientRequest{Key: "a"}),
+		groups.At(4, Ana, ClientRequest{"a", text(1)}),
+		groups.At(7, Ben, ClientRequest{"a", text(2)}),
+		groups.At(10, Ana, ClientRequest{Key: "a"}),
+		groups.At(11, Mover1, MoveRequest{0, 2}),
+		groups.At(13, Ana, ClientRequest{"a", text(3)}),
+		groups.At(13, Ben, ClientRequest{Key: "a"}),
+		groups.At(25, Ana, ClientRequest{"c", text(4)}),
+	}}
+	// A move is stuck because its destination is down. The other shard of the source must stay available.
+	stuck := simulator.Plan{Nodes: Ana, Ticks: 60, Calm: calm, Fixed: true, Events: []simulator.Event{
+		{At: 1, Kind: simulator.Crash, Nodes: []int{3}},
+		groups.At(2, Mover1, MoveRequest{0, 3}),
+		groups.At(10, Ana, ClientRequest{"b", text(1)}),
+		groups.At(59, Ana, deadline{}),
+	}}
+	// Ana is idle during a move, so any configuration that she has cached is out of date afterwards.
+	idle := simulator.Plan{Nodes: Ana, Ticks: 110, Calm: calm, Events: []simulator.Event{
+		groups.At(1, Ana, ClientRequest{"a", text(1)}),
+		groups.At(2, Mover1, MoveRequest{0, 2}),
+		groups.At(50, Ana, ClientRequest{"a", text(2)}),
+	}}
+	return slices.Concat(
+		[]simulator.Plan{busy, stuck, idle},
+		groups.Sweep(busy, 24, 18, allEffects...),
+		randomPlans(seeds, func(random *rand.Rand, number int) simulator.Event {
+			if random.IntN(3) == 0 {
+				return randomMove(random)
+			}
+			r := ClientRequest{Key: keys[random.IntN(len(keys))]}
+			if random.IntN(3) > 0 {
+				r.Text = text(number)
+			}
+			return groups.At(0, Ana+random.IntN(2), r)
+		}),
+	)
+}
+
+func randomMove(random *rand.Rand) simulator.Event {
+	mover := []int{Mover1, Mover2}[random.IntN(2)]
+	return groups.At(0, mover, MoveRequest{random.IntN(shards.Count), 1 + random.IntN(groups.Count)})
+}
+
+func randomPlans(seeds int, request func(*rand.Rand, int) simulator.Event) (plans []simulator.Plan) {
+	for seed := range uint64(seeds) {
+		plan := groups.RandomPlan(seed+1, Mover2, 200, request)
+		plan.Calm = calm
+		plans = append(plans, plan)
+	}
+	return plans
+}

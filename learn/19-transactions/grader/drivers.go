@@ -1,0 +1,279 @@
+package grader
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
+	"github.com/prakashpandey/vegadb/learn/groups"
+)
+
+// watched checks that a coordinator or a recovery acts only on the replies that it has received.
+type watched struct {
+	Driver
+	judge        *Judge
+	role         string
+	id           int
+	participants []int
+
+	yes       map[int]bool // the groups from which it has received a Yes
+	decision  txn.Outcome  // from a reply to Decide
+	mayCommit bool         // whether a proposal of Committed may exist, as far as the driver can tell
+	gaveUp    bool         // whether it has acted on an abort
+}
+
+// knows reports whether the driver can be sure of an outcome. Only a coordinator can propose Committed, so one
+// that has not done so, and never will, does not need Decide to know that its transaction aborts.
+func (w *watched) knows(outcome txn.Outcome) bool {
+	w.gaveUp = w.gaveUp || outcome == txn.Aborted
+	return outcome == w.decision || (outcome == txn.Aborted && !w.mayCommit)
+}
+
+func (w *watched) checkSend(group int, op txn.Op) {
+	fail := func(rule, reason string, args ...any) {
+		w.judge.fail(rule, "The %s of T%d sent \"%v\" to group %d, but "+reason+".",
+			append([]any{w.role, w.id, op, group}, args...)...)
+	}
+	hasOutcome := op.Outcome == txn.Committed || op.Outcome == txn.Aborted
+	switch {
+	case op.Txn != w.id:
+		fail(RulePrepare, "every operation must carry the transaction's ID in Txn")
+	case op.Kind == txn.Decide && !hasOutcome:
+		fail(RuleVotes, "a proposal must be Committed or Aborted")
+	case op.Kind == txn.Decide && group != w.participants[0]:
+		fail(RuleVotes, "the decision is stored by group %d", w.participants[0])
+	case op.Kind == txn.Decide && op.Outcome == txn.Committed:
+		w.mayCommit = true
+		for _, participant := range w.participants {
+			if !w.yes[participant] && w.decision != txn.Committed {
+				fail(RuleVotes, "it has not received a Yes from group %d", participant)
+			}
+		}
+		if w.gaveUp && w.decision != txn.Aborted {
+			fail(RuleObey, "it has already treated the transaction as aborted")
+		}
+	case op.Kind == txn.Decide:
+	case op.Kind == txn.Finish:
+		if !hasOutcome || !w.knows(op.Outcome) {
+			fail(RuleObey, "no reply to Decide has told it so. The stored decision is: %v", w.judge.record(w.id).decision)
+		}
+	default:
+		fail(RulePrepare, "it has no reason to send such an operation")
+	}
+}
+
+func (w *watched) Receive(group int, op txn.Op, reply txn.Reply) {
+	if reply.Status == txn.Yes {
+		w.yes[group] = true
+	}
+	if op.Kind == txn.Decide {
+		w.decision = reply.Outcome
+	}
+	w.Driver.Receive(group, op, reply)
+}
+
+// Timeout is a request that sets how many ticks a transaction may hold its locks before recovery starts.
+type Timeout int
+
+// Routine keeps the request out of diagrams.
+func (Timeout) Routine() bool { return true }
+
+// watchdog stands for the timers of the participants. It sends Timeout, and runs a recovery for each transaction
+// that turns out to be in doubt.
+type watchdog struct {
+	judge      *Judge
+	recoveries map[int]*watched // by transaction
+}
+
+func (d *watchdog) Tick(send func(int, txn.Op)) {
+	j := d.judge
+	ticked := map[int]bool{}
+	for group := 1; group <= groups.Count; group++ {
+		for _, h := range j.holds[group] {
+			id := h.prepare.Txn
+			r := d.recoveries[id]
+			if r == nil && j.world.Now()-h.since >= int(j.timeout) {
+				send(group, txn.Op{Kind: txn.Timeout, Txn: id})
+			} else if r != nil && !ticked[id] {
+				ticked[id] = true
+				r.Tick(func(group int, op txn.Op) {
+					r.checkSend(group, op)
+					send(group, op)
+				})
+			}
+		}
+	}
+}
+
+func (d *watchdog) Receive(group int, op txn.Op, reply txn.Reply) {
+	j := d.judge
+	switch {
+	case op.Kind != txn.Timeout:
+		d.recoveries[op.Txn].Receive(group, op, reply)
+	case reply.Status == txn.InDoubt && d.recoveries[op.Txn] == nil:
+		j.world.Note("starts the recovery of T%d", op.Txn)
+		j.log("T%d is in doubt at group %d, so its recovery starts", op.Txn, group)
+		d.recoveries[op.Txn] = &watched{
+			Driver: j.solution.NewRecovery(op.Txn, slices.Clone(reply.Participants)),
+			judge:  j, role: "recovery", id: op.Txn, participants: reply.Participants,
+			yes: map[int]bool{}, mayCommit: true,
+		}
+	}
+}
+
+// Request asks a client to run a transaction.
+type Request struct {
+	txn.Transaction
+	Text string // describes the transaction
+
+	onLists    bool // whether it appends to lists, as package listappend requires
+	mustCommit bool
+}
+
+func (r Request) String() string { return r.Text }
+
+// client runs the coordinators that a node has started since its last crash.
+type client struct {
+	judge        *Judge
+	node         int
+	coordinators []*watchedCoordinator
+}
+
+func (c *client) begin(r Request) {
+	j := c.judge
+	w := &watchedCoordinator{client: c, request: r, began: j.world.Now(), replies: map[string]map[int]string{}}
+	t := txn.Transaction{ID: r.ID, Keys: slices.Clone(r.Keys), Compute: w.compute}
+	w.watched = watched{judge: j, role: "coordinator", id: r.ID, participants: r.Participants(), yes: map[int]bool{}}
+	w.coordinator = j.solution.NewCoordinator(t)
+	w.Driver = w.coordinator
+	c.coordinators = append(c.coordinators, w)
+	j.attempts = append(j.attempts, w)
+	j.log("%s begins %v", j.Name(c.node), r)
+	w.checkOutcome()
+}
+
+func (c *client) Tick(send func(int, txn.Op)) {
+	for _, w := range c.coordinators {
+		if w.isDone() {
+			continue
+		}
+		w.Tick(func(group int, op txn.Op) {
+			w.checkSend(group, op)
+			send(group, op)
+		})
+		w.checkOutcome()
+	}
+}
+
+func (c *client) Receive(group int, op txn.Op, reply txn.Reply) {
+	w := c.coordinators[slices.IndexFunc(c.coordinators, func(w *watchedCoordinator) bool { return w.id == op.Txn })]
+	if op.Kind == txn.Read && reply.Status == txn.OK {
+		if w.replies[op.Key] == nil {
+			w.replies[op.Key] = map[int]string{}
+		}
+		w.replies[op.Key][reply.Version] = reply.Value
+	}
+	w.Receive(group, op, reply)
+	w.checkOutcome()
+}
+
+// watchedCoordinator also checks the first phase, and the outcome that the client is told.
+type watchedCoordinator struct {
+	watched
+	coordinator  Coordinator
+	client       *client
+	request      Request
+	began, ended int // ticks
+
+	replies        map[string]map[int]string // the values that it has read, by key and version
+	values, writes map[string]string         // of the latest call of Compute
+	prepared       []int                     // the groups to which it has sent Prepare
+	reported       txn.Outcome
+}
+
+func (w *watchedCoordinator) compute(values map[string]string) map[string]string {
+	for _, key := range w.request.Keys {
+		if len(w.replies[key]) == 0 {
+			w.judge.fail(RulePrepare, "The coordinator of T%d called Compute before it had read %s.", w.id, key)
+		}
+	}
+	if len(w.prepared) > 0 && !maps.Equal(values, w.values) {
+		w.judge.fail(RulePrepare, "The coordinator of T%d called Compute with %v, but it has already sent a Prepare "+
+			"that is based on %v. Has a late reply to Read replaced a value?", w.id, values, w.values)
+	}
+	w.values = maps.Clone(values)
+	w.writes = w.request.Compute(values)
+	return maps.Clone(w.writes)
+}
+
+// isDone reports whether the coordinator has nothing left to do, even if it is still waiting for a reply.
+func (w *watchedCoordinator) isDone() bool {
+	finished := w.judge.record(w.id).finished
+	unfinished := slices.ContainsFunc(w.prepared, func(group int) bool { return finished[group] == txn.Undecided })
+	return w.reported != txn.Undecided && !unfinished
+}
+
+func (w *watchedCoordinator) checkSend(group int, op txn.Op) {
+	switch {
+	case op.Txn == w.id && op.Kind == txn.Read:
+		if !slices.Contains(w.request.Keys, op.Key) || group != txn.GroupOf(op.Key) {
+			w.judge.fail(RulePrepare, "The coordinator sent \"%v\" to group %d. It must read the keys %v, each from "+
+				"the group that stores it.", op, group, w.request.Keys)
+		}
+	case op.Txn == w.id && op.Kind == txn.Prepare:
+		w.checkPrepare(group, op)
+	default:
+		w.watched.checkSend(group, op)
+	}
+}
+
+func (w *watchedCoordinator) checkPrepare(group int, op txn.Op) {
+	fail := func(reason string, args ...any) {
+		w.judge.fail(RulePrepare, "The coordinator sent \"%v\" to group %d, but "+reason+".",
+			append([]any{op, group}, args...)...)
+	}
+	if !slices.Contains(w.prepared, group) {
+		w.prepared = append(w.prepared, group)
+	}
+	isElsewhere := func(key string) bool { return txn.GroupOf(key) != group }
+	ownKeys := slices.DeleteFunc(slices.Sorted(slices.Values(w.request.Keys)), isElsewhere)
+	ownWrites := maps.Clone(w.writes)
+	maps.DeleteFunc(ownWrites, func(key, _ string) bool { return isElsewhere(key) })
+	switch {
+	case w.values == nil:
+		fail("it has not called Compute")
+	case !slices.Contains(w.participants, group) || !slices.Equal(op.Participants, w.participants):
+		fail("it must go to the participants %v, and list them in Participants", w.participants)
+	case !slices.Equal(slices.Sorted(maps.Keys(op.Versions)), ownKeys):
+		fail("Versions must contain exactly the keys %v, whether they are written or only read", ownKeys)
+	case !maps.Equal(op.Writes, ownWrites):
+		fail("Writes is %v instead of %v", op.Writes, ownWrites)
+	}
+	for _, key := range ownKeys {
+		if value, ok := w.replies[key][op.Versions[key]]; !ok || value != w.values[key] {
+			fail("no Read has returned version %d of %s together with [%s], the value that Compute was given",
+				op.Versions[key], key, w.values[key])
+		}
+	}
+}
+
+func (w *watchedCoordinator) checkOutcome() {
+	j := w.judge
+	outcome := w.coordinator.Outcome()
+	if outcome == w.reported {
+		return
+	}
+	j.world.Note("the client is told: T%d is %v", w.id, outcome)
+	j.log("%s is told that T%d is %v", j.Name(w.client.node), w.id, outcome)
+	switch {
+	case w.reported != txn.Undecided:
+		j.fail(RuleReport, "The outcome of T%d changed from %v to %v.", w.id, w.reported, outcome)
+	case !w.knows(outcome):
+		j.fail(RuleReport, "The coordinator reported that T%d is %v, but no reply to Decide has told it so. The "+
+			"stored decision is: %v.", w.id, outcome, j.record(w.id).decision)
+	case outcome == txn.Aborted && w.request.mustCommit:
+		j.fail(RuleCommit, "T%d was aborted, although it ran alone on a perfect network.", w.id)
+	}
+	w.reported = outcome
+	w.ended = j.world.Now()
+}

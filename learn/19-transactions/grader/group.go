@@ -1,0 +1,246 @@
+package grader
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
+)
+
+// applyScripted applies an operation of the first part, after filling in what depends on earlier replies. It skips
+// operations that no correct driver could have sent.
+func (j *Judge) applyScripted(group int, op txn.Op) {
+	op = op.Clone()
+	r := j.record(op.Txn)
+	possible := true
+	switch op.Kind {
+	case txn.Prepare:
+		for key := range op.Versions {
+			read, ok := r.reads[key]
+			possible = possible && ok
+			op.Versions[key] = read.Version
+			if _, written := op.Writes[key]; written {
+				op.Writes[key] = appendID(read.Value, op.Txn)
+			}
+		}
+	case txn.Decide:
+		lacksVote := slices.ContainsFunc(op.Participants, func(group int) bool { return !r.votedYes[group] })
+		possible = op.Outcome == txn.Aborted || (!lacksVote && !r.abandoned)
+		op.Participants = nil
+	case txn.Finish:
+		possible = op.Outcome == cmp.Or(r.decision, txn.Aborted)
+		r.abandoned = r.abandoned || (possible && op.Outcome == txn.Aborted)
+	}
+	if !possible {
+		j.world.Note("the grader skips this operation")
+		return
+	}
+	reply := j.cluster.Apply(group, op)
+	if _, again := r.reads[op.Key]; op.Kind == txn.Read && reply.Status == txn.OK && !again {
+		r.reads[op.Key] = reply
+	}
+}
+
+// Applied checks a group's reply, and then the state that the operation has left behind.
+func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
+	j.world.Note("replies %v", reply)
+	c := check{Judge: j, group: group, op: op, txn: j.record(op.Txn)}
+	switch op.Kind {
+	case txn.Read:
+		c.read(op.Key, reply)
+	case txn.Prepare:
+		c.prepare(reply)
+	case txn.Decide:
+		c.decide(reply)
+	case txn.Finish:
+		c.finish(reply)
+	case txn.Timeout:
+		c.checkTimeout(reply)
+	}
+	c.probing = true
+	for _, key := range keys {
+		if txn.GroupOf(key) == group {
+			c.read(key, replica.Apply(txn.Op{Kind: txn.Read, Txn: probeID, Key: key}))
+		}
+	}
+	for i, key := range keys {
+		if txn.GroupOf(key) == group {
+			c.probeLock(replica, key, probeID+2*i)
+		}
+	}
+}
+
+// probeID is the first ID of the transactions that test a copy of a group.
+const probeID = 1000
+
+// check examines a group that has just applied op.
+type check struct {
+	*Judge
+	group   int
+	op      txn.Op
+	txn     *record
+	probing bool   // whether the replies come from the copy of the group
+	culprit string // the rule that op has broken if the state is wrong afterwards, or "" if the symptom tells
+}
+
+// wrong reports a wrong reply to an operation, which is either op or a probe.
+func (c *check) wrong(rule string, to txn.Op, reply txn.Reply, format string, args ...any) {
+	reason := fmt.Sprintf(format, args...)
+	if c.probing {
+		c.fail(cmp.Or(c.culprit, rule), "After \"%v\", group %d would reply \"%v\" to \"%v\", but %s.",
+			c.op, c.group, reply, to, reason)
+	} else {
+		c.fail(rule, "Group %d replied \"%v\" to \"%v\", but %s.", c.group, reply, to, reason)
+	}
+}
+
+func (c *check) read(key string, reply txn.Reply) {
+	read := txn.Op{Kind: txn.Read, Txn: c.op.Txn, Key: key}
+	if c.probing {
+		read.Txn = probeID
+	}
+	it := c.items[key]
+	holder, writes := c.holder(key)
+	earlier, known := it.versions[reply.Version]
+	switch {
+	case reply.Status == txn.Locked && holder != 0:
+	case writes:
+		c.wrong(RuleReadLock, read, reply, "T%d has prepared a write of %s, and may already have committed", holder, key)
+	case reply.Status != txn.OK:
+		c.wrong(RuleRead, read, reply, "the correct status is OK, because no transaction may hold a write lock on %s", key)
+	case reply.Value != it.value:
+		c.wrong(RuleRead, read, reply, "the committed value is [%s]", it.value)
+	case known && earlier != it.writes:
+		c.culprit = ""
+		c.wrong(RuleRead, read, reply, "%s had the same version before its latest write", key)
+	case !known && len(it.versions) > it.writes:
+		c.wrong(RuleRead, read, reply, "%s has not been written since it had version %d", key, it.version)
+	default:
+		it.version = reply.Version
+		it.versions[reply.Version] = it.writes
+	}
+}
+
+func (c *check) prepare(reply txn.Reply) {
+	op := c.op
+	switch outcome := c.txn.finished[c.group]; {
+	case reply.Status != txn.Yes && reply.Status != txn.No:
+		c.wrong(RuleVote, op, reply, "the only votes are Yes and No. Transactions that wait for locks can deadlock")
+	case outcome != txn.Undecided:
+		c.culprit = RuleLatePrepare
+		if outcome == txn.Aborted && reply.Status == txn.Yes {
+			c.wrong(RuleLatePrepare, op, reply, "it has already applied \"Finish T%d Aborted\"", op.Txn)
+		}
+	case c.isPrepared(c.group, op.Txn):
+		c.culprit = RuleVote
+		if reply.Status == txn.No && c.txn.decision == txn.Undecided {
+			c.wrong(RuleVote, op, reply, "it has voted Yes before, and must stand by that vote")
+		}
+	case reply.Status == txn.Yes:
+		c.checkYes(op, reply)
+		c.txn.votedYes[c.group] = true
+		c.holds[c.group] = append(c.holds[c.group], hold{op, c.world.Now()})
+	default:
+		c.culprit = RuleVote
+		c.checkNo(reply)
+	}
+}
+
+// checkYes checks that a Prepare which got a Yes has no conflict.
+func (c *check) checkYes(op txn.Op, reply txn.Reply) {
+	for _, key := range slices.Sorted(maps.Keys(op.Versions)) {
+		holder, holderWrites := c.holder(key)
+		_, writes := op.Writes[key]
+		if it := c.items[key]; op.Versions[key] != it.version {
+			c.wrong(RuleValidate, op, reply, "T%d has read version %d of %s, which now has version %d",
+				op.Txn, op.Versions[key], key, it.version)
+		} else if holder != 0 && (writes || holderWrites) {
+			c.wrong(RuleLock, op, reply, "T%d has voted Yes, so it must hold a lock on %s until its Finish", holder, key)
+		}
+	}
+}
+
+// checkNo checks that there is a reason for a No. A group may also remember an earlier No, or know of an abort.
+func (c *check) checkNo(reply txn.Reply) {
+	for key, version := range c.op.Versions {
+		if holder, _ := c.holder(key); holder != 0 || version != c.items[key].version {
+			c.txn.votedNo[c.group] = true
+		}
+	}
+	if !c.txn.votedNo[c.group] && c.txn.decision != txn.Aborted {
+		c.wrong(RuleVote, c.op, reply, "all its versions are current, and none of its keys is locked")
+	}
+}
+
+func (c *check) decide(reply txn.Reply) {
+	if c.txn.decision == txn.Undecided {
+		c.txn.decision = c.op.Outcome
+		c.log("group %d stores the decision: T%d is %v", c.group, c.op.Txn, c.op.Outcome)
+	}
+	if reply.Status != txn.OK || reply.Outcome != c.txn.decision {
+		c.wrong(RuleDecision, c.op, reply, "the reply must have the status OK and the first proposal, %v", c.txn.decision)
+	}
+	c.culprit = RuleFinish
+}
+
+func (c *check) finish(reply txn.Reply) {
+	if reply.Status != txn.OK {
+		c.wrong(RuleFinish, c.op, reply, "the correct status is OK")
+	}
+	c.txn.finished[c.group] = c.op.Outcome
+	i := c.holdOf(c.group, c.op.Txn)
+	if i < 0 {
+		c.culprit = RuleFinishOnce
+		return
+	}
+	c.culprit = RuleFinish
+	writes := c.holds[c.group][i].prepare.Writes
+	c.holds[c.group] = slices.Delete(c.holds[c.group], i, i+1)
+	for _, key := range keys {
+		if value, ok := writes[key]; ok && c.op.Outcome == txn.Committed {
+			c.items[key].value = value
+			c.items[key].writes++
+			c.log("group %d applies T%d: %s = %s", c.group, c.op.Txn, key, value)
+		}
+	}
+}
+
+func (c *check) checkTimeout(reply txn.Reply) {
+	c.culprit = RuleTimeout
+	i := c.holdOf(c.group, c.op.Txn)
+	if i < 0 {
+		if reply.Status != txn.OK {
+			c.wrong(RuleTimeout, c.op, reply, "the transaction is not prepared there, so the correct status is OK")
+		}
+		return
+	}
+	want := c.holds[c.group][i].prepare.Participants
+	if reply.Status != txn.InDoubt || !slices.Equal(reply.Participants, want) {
+		c.wrong(RuleTimeout, c.op, reply, "it has voted Yes, so it must reply InDoubt with the participants %v", want)
+	}
+}
+
+// probeLock tests whether a key is locked, by preparing new transactions with the IDs id and id+1.
+func (c *check) probeLock(replica Group, key string, id int) {
+	reader := txn.Op{
+		Kind: txn.Prepare, Txn: id, Participants: []int{c.group}, Versions: map[string]int{key: c.items[key].version},
+	}
+	writer := reader.Clone()
+	writer.Txn = id + 1
+	writer.Writes = map[string]string{key: "0"}
+	holder, holderWrites := c.holder(key)
+	probes := []txn.Op{writer}
+	if holderWrites {
+		probes = append(probes, reader)
+	}
+	for _, probe := range probes {
+		reply := replica.Apply(probe.Clone())
+		if reply.Status == txn.Yes {
+			c.checkYes(probe, reply)
+		} else if holder == 0 {
+			c.wrong(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked", key)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package grader
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/listappend"
+	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
+)
+
+// listRequest returns a transaction that appends its ID to some keys, and only reads others. Each letter of the two
+// strings is a key. Because every value lists its writers, it shows the order in which they committed.
+func listRequest(id int, written, read string) Request {
+	compute := func(values map[string]string) map[string]string {
+		writes := map[string]string{}
+		for key := range strings.SplitSeq(written, "") {
+			writes[key] = appendID(values[key], id)
+		}
+		return writes
+	}
+	var parts []string
+	if read != "" {
+		parts = append(parts, "read "+strings.Join(strings.Split(read, ""), " "))
+	}
+	if written != "" {
+		parts = append(parts, fmt.Sprintf("append %d to %s", id, strings.Join(strings.Split(written, ""), " ")))
+	}
+	return Request{
+		Transaction: txn.Transaction{ID: id, Keys: strings.Split(written+read, ""), Compute: compute},
+		Text:        fmt.Sprintf("T%d: %s", id, strings.Join(parts, ", and ")),
+		onLists:     true,
+	}
+}
+
+func appendID(list string, id int) string { return strings.TrimSpace(fmt.Sprint(list, " ", id)) }
+
+func readOf(key, list string) listappend.Op {
+	op := listappend.Op{Key: key}
+	for _, field := range strings.Fields(list) {
+		id, _ := strconv.Atoi(field) // The checker reports a 0 as an invented value.
+		op.List = append(op.List, id)
+	}
+	return op
+}
+
+// checkHistory gives the history to the checker that also tests the real VegaDB. The other rules imply this one,
+// so it is an independent test of the protocol and of the grader.
+func (j *Judge) checkHistory() {
+	isOther := func(w *watchedCoordinator) bool { return !w.request.onLists }
+	if len(j.attempts) == 0 || slices.ContainsFunc(j.attempts, isOther) {
+		return
+	}
+	var txns []listappend.Txn
+	for _, w := range j.attempts {
+		t := listappend.Txn{
+			Client: w.client.node, Form: fmt.Sprint("transaction ", w.id), Call: int64(w.began), Return: int64(w.ended),
+			Outcome: [...]history.Outcome{history.Unknown, history.OK, history.Failed}[w.reported],
+		}
+		for _, key := range w.request.Keys {
+			t.Ops = append(t.Ops, readOf(key, w.values[key]))
+			if _, written := w.writes[key]; written {
+				t.Ops = append(t.Ops, listappend.Op{Key: key, Value: w.id})
+			}
+		}
+		txns = append(txns, t)
+	}
+	end := int64(j.world.Now() + 1)
+	last := listappend.Txn{Form: "the final values", Call: end, Return: end, Outcome: history.OK}
+	for _, key := range keys {
+		last.Ops = append(last.Ops, readOf(key, j.items[key].value))
+	}
+	for _, problem := range listappend.Check(append(txns, last)) {
+		j.fail(RuleSerializable, "%v", problem)
+	}
+}

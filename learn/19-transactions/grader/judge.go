@@ -1,0 +1,225 @@
+package grader
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
+	"github.com/prakashpandey/vegadb/learn/groups"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+type (
+	// Group is the state machine that a solution provides.
+	Group = groups.Group[txn.Op, txn.Reply]
+	// Driver is what coordinators and recoveries have in common.
+	Driver = groups.Driver[txn.Op, txn.Reply]
+)
+
+// Coordinator is the coordinator that a solution provides.
+type Coordinator interface {
+	Driver
+	Outcome() txn.Outcome
+}
+
+// Solution has the constructors of the code under test.
+type Solution struct {
+	NewGroup       func() Group
+	NewCoordinator func(txn.Transaction) Coordinator
+	NewRecovery    func(id int, participants []int) Driver
+}
+
+// Student returns the solution in package txn.
+func Student() Solution {
+	return Solution{
+		NewGroup:       func() Group { return txn.NewGroup() },
+		NewCoordinator: func(t txn.Transaction) Coordinator { return txn.NewCoordinator(t) },
+		NewRecovery:    func(id int, participants []int) Driver { return txn.NewRecovery(id, participants) },
+	}
+}
+
+// The nodes after the groups. Ana and Ben run the coordinators of their own transactions. A plan with fewer nodes
+// has no recovery.
+const (
+	Ana = groups.Count + 1 + iota
+	Ben
+	Recovery
+)
+
+var keys = []string{"a", "b", "c", "d"}
+
+// item is what the logs say about a key.
+type item struct {
+	value    string
+	writes   int         // how often it has been written
+	version  int         // the group's current version
+	versions map[int]int // the value of writes for each version that the group has returned
+}
+
+// record is what the logs say about a transaction.
+type record struct {
+	id       int
+	decision txn.Outcome
+	votedYes map[int]bool        // by group
+	votedNo  map[int]bool        // by group
+	finished map[int]txn.Outcome // by group
+
+	// These fields are only for the first part.
+	reads     map[string]txn.Reply
+	abandoned bool // some group has received Finish with Aborted
+}
+
+// hold is a transaction that is prepared at a group.
+type hold struct {
+	prepare txn.Op
+	since   int // the tick
+}
+
+// Judge checks one run.
+type Judge struct {
+	// Events describes the decisions, the writes and the outcomes, in a recorded run.
+	Events []string
+
+	world    *simulator.World
+	cluster  *groups.Cluster[txn.Op, txn.Reply]
+	solution Solution
+	fail     func(rule, format string, args ...any)
+
+	items   map[string]*item
+	records map[int]*record
+	holds   [groups.Count + 1][]hold
+
+	timeout  Timeout
+	clients  map[int]*client
+	attempts []*watchedCoordinator // including those that have crashed
+}
+
+// Build is a [simulator.Build] that runs the solution under a new judge.
+func (s Solution) Build(w *simulator.World) simulator.System { return s.NewJudge(w).System() }
+
+// NewJudge returns the judge for one run of the solution.
+func (s Solution) NewJudge(w *simulator.World) *Judge {
+	j := &Judge{
+		world: w, solution: s, fail: w.Fail, timeout: 10 * groups.Period,
+		items: map[string]*item{}, records: map[int]*record{}, clients: map[int]*client{},
+	}
+	for _, key := range keys {
+		j.items[key] = &item{versions: map[int]int{}}
+	}
+	j.cluster = groups.NewCluster(w, j)
+	return j
+}
+
+// System returns the nodes that the judge watches.
+func (j *Judge) System() simulator.System { return j.cluster }
+
+// Name returns the name of a node.
+func (j *Judge) Name(node int) string {
+	if node <= groups.Count {
+		return fmt.Sprint("group ", node)
+	}
+	return [...]string{Ana: "Ana", Ben: "Ben", Recovery: "recovery"}[node]
+}
+
+// NewGroup returns a group in its initial state.
+func (j *Judge) NewGroup(int) Group { return j.solution.NewGroup() }
+
+// NewDriver returns a node that runs coordinators or recoveries.
+func (j *Judge) NewDriver(node int) Driver {
+	if node == Recovery {
+		return &watchdog{judge: j, recoveries: map[int]*watched{}}
+	}
+	j.clients[node] = &client{judge: j, node: node}
+	return j.clients[node]
+}
+
+// Request handles an event of a plan.
+func (j *Judge) Request(node int, request any) {
+	switch r := request.(type) {
+	case txn.Op:
+		j.applyScripted(node, r)
+	case Request:
+		j.clients[node].begin(r)
+	case Timeout:
+		j.timeout = r
+	}
+}
+
+// State shows the values and the locks that a group must have.
+func (j *Judge) State(node int) simulator.State {
+	if node > groups.Count {
+		return simulator.State{}
+	}
+	var values, locks []string
+	for _, key := range keys {
+		if txn.GroupOf(key) == node {
+			values = append(values, fmt.Sprintf("%s=[%s]", key, j.items[key].value))
+		}
+	}
+	for _, h := range j.holds[node] {
+		locked := slices.Sorted(maps.Keys(h.prepare.Versions))
+		locks = append(locks, fmt.Sprintf("T%d locks %s", h.prepare.Txn, strings.Join(locked, " ")))
+	}
+	return simulator.State{Text: strings.Join(values, " "), Detail: strings.Join(locks, ", ")}
+}
+
+// Finish checks that the calm at the end of the run has let all transactions end, and then checks the history.
+func (j *Judge) Finish() {
+	isRunning := func(c *watchedCoordinator) bool { return c.client == j.clients[c.client.node] }
+	for _, c := range j.attempts {
+		rule := RuleRecover
+		if isRunning(c) {
+			rule = RuleEnds
+		}
+		for group := 1; group <= groups.Count; group++ {
+			if j.isPrepared(group, c.id) {
+				j.fail(rule, "T%d still holds its locks at group %d. Its stored decision is: %v.",
+					c.id, group, j.record(c.id).decision)
+			}
+		}
+	}
+	for _, c := range j.attempts {
+		if isRunning(c) && c.reported == txn.Undecided {
+			j.fail(RuleEnds, "The coordinator of T%d has not reported an outcome. It must retry each operation "+
+				"until it gets a reply, and must abort after a No.", c.id)
+		}
+	}
+	j.checkHistory()
+}
+
+func (j *Judge) record(id int) *record {
+	if j.records[id] == nil {
+		j.records[id] = &record{
+			id: id, votedYes: map[int]bool{}, votedNo: map[int]bool{},
+			finished: map[int]txn.Outcome{}, reads: map[string]txn.Reply{},
+		}
+	}
+	return j.records[id]
+}
+
+// holdOf returns the index of a transaction in the holds of a group, or -1.
+func (j *Judge) holdOf(group, id int) int {
+	return slices.IndexFunc(j.holds[group], func(h hold) bool { return h.prepare.Txn == id })
+}
+
+func (j *Judge) isPrepared(group, id int) bool { return j.holdOf(group, id) >= 0 }
+
+// holder returns a transaction that has locked a key, or 0, and whether that transaction writes the key.
+func (j *Judge) holder(key string) (id int, writes bool) {
+	for _, h := range j.holds[txn.GroupOf(key)] {
+		if _, ok := h.prepare.Versions[key]; ok {
+			_, writes = h.prepare.Writes[key]
+			return h.prepare.Txn, writes
+		}
+	}
+	return 0, false
+}
+
+// log adds an event to Events.
+func (j *Judge) log(format string, args ...any) {
+	if j.world.Tracing() {
+		j.Events = append(j.Events, fmt.Sprintf("tick %2d  ", j.world.Now())+fmt.Sprintf(format, args...))
+	}
+}

@@ -1,0 +1,220 @@
+package grader
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
+	"github.com/prakashpandey/vegadb/learn/groups"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// calm is the number of ticks in which all work must finish after the faults. It leaves enough time for drivers
+// that send only on every third Tick.
+const calm = 100 * groups.Period
+
+// Grade returns the first run in which a solution breaks a rule, or nil. Each of the three parts has scripted runs,
+// followed by the given number of random ones.
+func Grade(s Solution, seeds int) *simulator.Result {
+	return simulator.Find(slices.Concat(groupPlans(seeds), coordinatorPlans(seeds), recoveryPlans(seeds)), s.Build)
+}
+
+// script has the operations of one transaction for the first part. The judge fills in versions and values.
+type script struct {
+	reads, prepares, timeouts []simulator.Event
+	commit, abort             []simulator.Event // Decide, followed by each Finish
+}
+
+func newScript(r Request) (s script) {
+	for _, key := range r.Keys {
+		s.reads = append(s.reads, groups.At(0, txn.GroupOf(key), txn.Op{Kind: txn.Read, Txn: r.ID, Key: key}))
+	}
+	participants := r.Participants()
+	writes := r.Compute(nil)
+	for _, group := range participants {
+		op := txn.Op{
+			Kind: txn.Prepare, Txn: r.ID, Participants: participants,
+			Versions: map[string]int{}, Writes: map[string]string{},
+		}
+		for _, key := range r.Keys {
+			if txn.GroupOf(key) != group {
+				continue
+			}
+			op.Versions[key] = 0
+			if _, written := writes[key]; written {
+				op.Writes[key] = ""
+			}
+		}
+		s.prepares = append(s.prepares, groups.At(0, group, op))
+		s.timeouts = append(s.timeouts, groups.At(0, group, txn.Op{Kind: txn.Timeout, Txn: r.ID}))
+	}
+	end := func(outcome txn.Outcome) []simulator.Event {
+		decide := txn.Op{Kind: txn.Decide, Txn: r.ID, Outcome: outcome, Participants: participants}
+		events := []simulator.Event{groups.At(0, participants[0], decide)}
+		for _, group := range participants {
+			events = append(events, groups.At(0, group, txn.Op{Kind: txn.Finish, Txn: r.ID, Outcome: outcome}))
+		}
+		return events
+	}
+	s.commit = end(txn.Committed)
+	s.abort = end(txn.Aborted)
+	return s
+}
+
+func groupPlans(seeds int) (plans []simulator.Plan) {
+	t1 := newScript(listRequest(1, "ab", ""))
+	t2 := newScript(listRequest(2, "a", "d"))
+	t3 := newScript(listRequest(3, "d", "a"))
+	t4 := newScript(listRequest(4, "", "ad"))
+	t5 := newScript(listRequest(5, "", "a"))
+	stories := [][]simulator.Event{
+		// A commit with a timeout in the middle, and then a second write of the same key.
+		slices.Concat(t1.reads, t1.prepares, t1.timeouts, t1.commit, t1.abort[:1], t2.reads, t2.prepares, t2.commit),
+		// Write skew: each transaction writes the key that the other one only reads.
+		slices.Concat(t2.reads, t3.reads, t2.prepares, t3.prepares, t2.commit, t3.prepares, t3.abort),
+		slices.Concat(t2.reads, t3.reads, t2.prepares, t2.commit, t3.prepares, t3.abort),
+		// A lost update.
+		slices.Concat(t1.reads, t2.reads, t2.prepares, t2.commit, t1.prepares, t1.abort),
+		// Recovery aborts before the slow coordinator can commit.
+		slices.Concat(t2.reads, t2.prepares, t2.abort[:1], t2.commit[:1], t2.abort[1:], t3.reads, t3.prepares),
+		// The abort overtakes Prepare, with and without a decision.
+		slices.Concat(t1.reads, t1.abort, t1.prepares, t2.reads, t2.abort[1:], t2.prepares),
+		// The loser of a conflict aborts while the winner holds its locks.
+		slices.Concat(t2.reads, t4.reads, t3.reads, t2.prepares, t4.prepares, t3.prepares, t4.abort, t3.abort),
+		// A transaction that only reads must leave the versions unchanged.
+		slices.Concat(t4.reads, t2.reads, t4.prepares, t4.commit, t2.prepares, t2.commit),
+		// Two readers may share a lock, but each must keep it until its own Finish.
+		slices.Concat(t4.reads, t5.reads, t4.prepares, t5.prepares, t5.abort, t4.commit),
+	}
+	for _, story := range stories {
+		plans = append(plans, groups.Script(0, slices.Clone(story)...))
+	}
+	// Each operation arrives again at each later moment.
+	for _, story := range stories {
+		for i, again := range story {
+			for later := i + 1; later <= len(story); later++ {
+				plans = append(plans, groups.Script(0, slices.Insert(slices.Clone(story), later, again)...))
+			}
+		}
+	}
+	for seed := range uint64(seeds) {
+		plans = append(plans, randomScript(seed+1))
+	}
+	return plans
+}
+
+// randomScript interleaves the operations of three transactions at a time with copies of earlier operations.
+func randomScript(seed uint64) simulator.Plan {
+	random := rand.New(rand.NewPCG(seed, 0))
+	var events []simulator.Event
+	var running [3][]simulator.Event
+	for id := 1; len(events) < 150; {
+		next := &running[random.IntN(len(running))]
+		switch {
+		case len(*next) == 0:
+			s := newScript(randomRequest(random, id))
+			id++
+			*next = slices.Concat(s.reads, s.prepares, s.timeouts[:random.IntN(2)])
+			if random.IntN(4) > 0 {
+				*next = append(*next, s.commit...)
+			}
+			*next = append(*next, s.abort...)
+		case len(events) > 0 && random.IntN(5) == 0:
+			events = append(events, events[random.IntN(len(events))])
+		default:
+			events = append(events, (*next)[0])
+			*next = (*next)[1:]
+		}
+	}
+	return groups.Script(seed, events...)
+}
+
+func randomRequest(random *rand.Rand, id int) Request {
+	chosen := ""
+	for _, i := range random.Perm(len(keys))[:1+random.IntN(3)] {
+		chosen += keys[i]
+	}
+	written := random.IntN(len(chosen) + 1)
+	return listRequest(id, chosen[:written], chosen[written:])
+}
+
+// coordinatorPlans have no recovery, so each coordinator must clean up after itself.
+func coordinatorPlans(seeds int) (plans []simulator.Plan) {
+	for _, shape := range [][2]string{{"a", ""}, {"ab", ""}, {"", "cb"}, {"dc", "ba"}} {
+		// The second transaction finds values and versions that are not zero.
+		plan := simulator.Plan{Nodes: Ana, Ticks: calm, Calm: calm, Fixed: true}
+		for i, tick := range []int{1, calm} {
+			r := listRequest(i+1, shape[0], shape[1])
+			r.mustCommit = true
+			plan.Events = append(plan.Events, groups.At(tick, Ana, r))
+		}
+		plans = append(plans, plan)
+	}
+	alone := simulator.Plan{Nodes: Ana, Ticks: 40, Calm: calm, Events: []simulator.Event{
+		groups.At(1, Ana, listRequest(1, "ab", "c")),
+	}}
+	// If one Prepare is delayed, each transaction gets one of the two locks.
+	rivals := simulator.Plan{Nodes: Ben, Ticks: 40, Calm: calm, Events: []simulator.Event{
+		groups.At(1, Ana, listRequest(1, "ab", "")),
+		groups.At(1, Ben, listRequest(2, "b", "a")),
+	}}
+	plans = slices.Concat(plans,
+		groups.Sweep(alone, 20, 9, groups.Lose, groups.Delay, groups.Duplicate),
+		groups.Sweep(rivals, 24, 12, groups.Lose, groups.Delay, groups.Duplicate))
+
+	// Ben changes b while Ana's Prepare cannot reach the groups, so a late Read returns a newer value to her.
+	overtaken := simulator.Plan{Nodes: Ben, Ticks: 60, Calm: calm, Events: []simulator.Event{
+		groups.At(1, Ana, listRequest(1, "ab", "")),
+		{At: 6, Kind: simulator.Cut, Nodes: []int{Ana}},
+		groups.At(7, Ben, listRequest(2, "b", "")),
+		{At: 22, Kind: simulator.Heal},
+	}}
+	plans = append(plans, groups.Sweep(overtaken, 4, 27, groups.Duplicate)...)
+
+	for _, plan := range randomPlans(seeds) {
+		plan.Nodes = Ben
+		plan.Events = slices.DeleteFunc(plan.Events, func(e simulator.Event) bool {
+			crashesClient := e.Kind == simulator.Crash && e.Nodes[0] > groups.Count
+			return crashesClient || slices.Contains(e.Nodes, Recovery)
+		})
+		plans = append(plans, plan)
+	}
+	return plans
+}
+
+func recoveryPlans(seeds int) (plans []simulator.Plan) {
+	// The coordinator, or a group, crashes after each message in turn.
+	alone := simulator.Plan{Nodes: Recovery, Ticks: 40, Calm: calm, Events: []simulator.Event{
+		groups.At(1, Ana, listRequest(1, "bc", "")),
+	}}
+	plans = groups.Sweep(alone, 14, 0, groups.Crash)
+
+	// The coordinator has crashed before or after its decision, and recovery meets a fault too.
+	for _, tick := range []int{8, 11} {
+		orphan := simulator.Plan{Nodes: Recovery, Ticks: 70, Calm: calm, Events: []simulator.Event{
+			groups.At(1, Ana, listRequest(1, "ab", "c")),
+			{At: tick, Kind: simulator.Crash, Nodes: []int{Ana}},
+		}}
+		plans = append(plans, groups.Sweep(orphan, 28, 0, groups.Lose, groups.Crash)...)
+	}
+
+	// Recovery starts immediately, and races against a coordinator that is still running.
+	race := alone
+	race.Events = append([]simulator.Event{groups.At(1, Recovery, Timeout(0))}, alone.Events...)
+	plans = append(plans, groups.Sweep(race, 20, 15, groups.Lose, groups.Delay, groups.Duplicate)...)
+	return append(plans, randomPlans(seeds)...)
+}
+
+func randomPlans(seeds int) (plans []simulator.Plan) {
+	for seed := range uint64(seeds) {
+		plan := groups.RandomPlan(seed+1, Recovery, 150, func(random *rand.Rand, number int) simulator.Event {
+			if random.IntN(3) == 0 {
+				return groups.At(0, Recovery, Timeout(random.IntN(20)))
+			}
+			return groups.At(0, Ana+random.IntN(2), randomRequest(random, number))
+		})
+		plan.Calm = calm
+		plans = append(plans, plan)
+	}
+	return plans
+}

@@ -1,0 +1,28 @@
+package grader
+
+// The rules for a group. They are numbered as on the page.
+const (
+	RuleRead        = "1. Read must return the committed value, with a version that changes only, and always, on a write."
+	RuleReadLock    = "2. Read must reply Locked while a prepared transaction is going to write the key."
+	RuleValidate    = "3. Prepare must vote No if any key that the transaction has read has changed since."
+	RuleLock        = "4. A Yes must lock the keys that the transaction reads, as well as those that it writes."
+	RuleVote        = "5. Prepare must vote immediately: Yes unless there is a conflict, and a No must lock nothing."
+	RuleLatePrepare = "6. A Prepare that arrives after Finish must lock nothing, and must vote No after an abort."
+	RuleDecision    = "7. The first decision is final."
+	RuleFinish      = "8. Finish must release the locks, and only Finish with Committed may apply the writes."
+	RuleFinishOnce  = "9. Finish must change nothing if its transaction is not prepared at the group."
+	RuleTimeout     = "10. A participant that has voted Yes must not give up on a timeout, but must reply InDoubt."
+)
+
+// The rules for a coordinator and for recovery.
+const (
+	RulePrepare = "11. Each participant must get its own part of one consistent execution of the transaction."
+	RuleVotes   = "12. Decide must go to the first participant, and may propose Committed only after every Yes."
+	RuleObey    = "13. Finish must carry the stored decision, which may differ from the sender's proposal."
+	RuleReport  = "14. The client may be told Committed only after that decision is durable, and must be told the truth."
+	RuleCommit  = "15. A transaction that meets no conflict and no fault must commit."
+	RuleEnds    = "16. Once the faults end, a running coordinator must report an outcome and release all its locks."
+	RuleRecover = "17. Once the faults end, recovery must release the locks of a coordinator that has crashed."
+
+	RuleSerializable = "18. The history of all transactions must be strictly serializable."
+)

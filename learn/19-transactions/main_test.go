@@ -1,0 +1,16 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/learn/19-transactions/grader"
+	"github.com/prakashpandey/vegadb/learn/hang"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+func TestMain(m *testing.M) { hang.Main(m) }
+
+func TestTransactions_FollowTheRules(t *testing.T) {
+	simulator.Report(t, grader.Grade(grader.Student(), suite.Size(20, 1000)))
+}

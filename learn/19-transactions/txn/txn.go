@@ -1,0 +1,219 @@
+package txn
+
+// Group is the state machine of one Raft group.
+type Group struct {
+	values    map[string]string
+	versions  map[string]int
+	locks     map[string]int  // the transaction that holds each locked key
+	prepared  map[int]Op      // the Prepare of each transaction that is in doubt
+	finished  map[int]bool    // remembered so that a late Prepare cannot lock anything
+	decisions map[int]Outcome // of the transactions whose first participant is this group
+}
+
+// NewGroup returns a group in which no key has been written.
+func NewGroup() *Group {
+	return &Group{
+		values:    map[string]string{},
+		versions:  map[string]int{},
+		locks:     map[string]int{},
+		prepared:  map[int]Op{},
+		finished:  map[int]bool{},
+		decisions: map[int]Outcome{},
+	}
+}
+
+// Apply executes the next operation of the group's log.
+func (g *Group) Apply(op Op) Reply {
+	switch op.Kind {
+	case Read:
+		if g.locks[op.Key] != 0 {
+			return Reply{Status: Locked}
+		}
+		return Reply{Status: OK, Value: g.values[op.Key], Version: g.versions[op.Key]}
+	case Prepare:
+		return Reply{Status: g.vote(op)}
+	case Decide:
+		if g.decisions[op.Txn] == Undecided {
+			g.decisions[op.Txn] = op.Outcome
+		}
+		return Reply{Status: OK, Outcome: g.decisions[op.Txn]}
+	case Finish:
+		g.finish(op.Txn, op.Outcome)
+	case Timeout:
+		// The transaction may have committed elsewhere, so all that we can do is to ask for help.
+		if prepare, ok := g.prepared[op.Txn]; ok {
+			return Reply{Status: InDoubt, Participants: prepare.Participants}
+		}
+	}
+	return Reply{Status: OK}
+}
+
+func (g *Group) vote(op Op) Status {
+	if _, ok := g.prepared[op.Txn]; ok {
+		return Yes
+	}
+	if g.finished[op.Txn] {
+		return No
+	}
+	// Check every key before locking any, so that a No leaves nothing behind.
+	for key, version := range op.Versions {
+		if g.locks[key] != 0 || g.versions[key] != version {
+			return No
+		}
+	}
+	for key := range op.Versions {
+		g.locks[key] = op.Txn
+	}
+	g.prepared[op.Txn] = op
+	return Yes
+}
+
+func (g *Group) finish(id int, outcome Outcome) {
+	prepare := g.prepared[id] // empty unless the transaction is in doubt
+	if outcome == Committed {
+		for key, value := range prepare.Writes {
+			g.values[key] = value
+			g.versions[key]++
+		}
+	}
+	for key := range prepare.Versions {
+		delete(g.locks, key)
+	}
+	delete(g.prepared, id)
+	g.finished[id] = true
+}
+
+// Coordinator runs one transaction.
+type Coordinator struct {
+	txn      Transaction
+	values   map[string]string
+	versions map[string]int
+	votedYes map[int]bool // by group
+	ending   ending
+}
+
+// NewCoordinator returns the coordinator of a new transaction.
+func NewCoordinator(t Transaction) *Coordinator {
+	return &Coordinator{
+		txn:      t,
+		values:   map[string]string{},
+		versions: map[string]int{},
+		votedYes: map[int]bool{},
+		ending:   newEnding(t.ID, t.Participants()),
+	}
+}
+
+// Tick sends the operations of the current phase that have no reply yet.
+func (c *Coordinator) Tick(send func(group int, op Op)) {
+	switch {
+	case c.ending.proposal != Undecided:
+		c.ending.tick(send)
+	case len(c.values) < len(c.txn.Keys):
+		for _, key := range c.txn.Keys {
+			if _, ok := c.values[key]; !ok {
+				send(GroupOf(key), Op{Kind: Read, Txn: c.txn.ID, Key: key})
+			}
+		}
+	default:
+		for _, group := range c.ending.participants {
+			if !c.votedYes[group] {
+				send(group, c.prepareFor(group))
+			}
+		}
+	}
+}
+
+func (c *Coordinator) prepareFor(group int) Op {
+	op := Op{
+		Kind: Prepare, Txn: c.txn.ID, Participants: c.ending.participants,
+		Versions: map[string]int{}, Writes: map[string]string{},
+	}
+	for key, version := range c.versions {
+		if GroupOf(key) == group {
+			op.Versions[key] = version
+		}
+	}
+	for key, value := range c.txn.Compute(c.values) {
+		if GroupOf(key) == group {
+			op.Writes[key] = value
+		}
+	}
+	return op
+}
+
+// Receive handles a group's reply to op, which this coordinator sent at any earlier time.
+func (c *Coordinator) Receive(group int, op Op, reply Reply) {
+	switch {
+	case c.ending.proposal != Undecided:
+		c.ending.receive(group, op, reply)
+	case op.Kind == Read && reply.Status == OK:
+		// Keep the first value. A Prepare that depends on it may already be on its way.
+		if _, ok := c.values[op.Key]; !ok {
+			c.values[op.Key] = reply.Value
+			c.versions[op.Key] = reply.Version
+		}
+	case reply.Status == No:
+		c.ending.proposal = Aborted
+	case reply.Status == Yes:
+		c.votedYes[group] = true
+		if len(c.votedYes) == len(c.ending.participants) {
+			c.ending.proposal = Committed
+		}
+	}
+}
+
+// Outcome returns what the client may be told: Undecided at first, and later Committed or Aborted.
+func (c *Coordinator) Outcome() Outcome { return c.ending.decision }
+
+// Recovery ends a transaction whose coordinator has crashed, or is merely slow.
+type Recovery struct {
+	ending ending
+}
+
+// NewRecovery returns the recovery of a transaction that is in doubt at one of its participants.
+func NewRecovery(id int, participants []int) *Recovery {
+	r := &Recovery{newEnding(id, participants)}
+	r.ending.proposal = Aborted
+	return r
+}
+
+// Tick sends the operations of the current phase that have no reply yet.
+func (r *Recovery) Tick(send func(group int, op Op)) { r.ending.tick(send) }
+
+// Receive handles a group's reply to op, which this recovery sent at any earlier time.
+func (r *Recovery) Receive(group int, op Op, reply Reply) { r.ending.receive(group, op, reply) }
+
+// ending is the second phase of two-phase commit. It proposes an outcome, learns which outcome has won, and tells
+// all participants.
+type ending struct {
+	id           int
+	participants []int
+	proposal     Outcome
+	decision     Outcome
+	confirmed    map[int]bool // the groups that have replied to Finish
+}
+
+func newEnding(id int, participants []int) ending {
+	return ending{id: id, participants: participants, confirmed: map[int]bool{}}
+}
+
+func (e *ending) tick(send func(group int, op Op)) {
+	if e.decision == Undecided {
+		send(e.participants[0], Op{Kind: Decide, Txn: e.id, Outcome: e.proposal})
+		return
+	}
+	for _, group := range e.participants {
+		if !e.confirmed[group] {
+			send(group, Op{Kind: Finish, Txn: e.id, Outcome: e.decision})
+		}
+	}
+}
+
+func (e *ending) receive(group int, op Op, reply Reply) {
+	switch op.Kind {
+	case Decide:
+		e.decision = reply.Outcome
+	case Finish:
+		e.confirmed[group] = true
+	}
+}

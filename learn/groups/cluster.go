@@ -1,0 +1,160 @@
+package groups
+
+import (
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+const (
+	// Count is the number of groups. They are the nodes 1 to Count, and the drivers follow.
+	Count = 3
+
+	// Period is the number of simulator ticks between two calls of a driver's Tick. On a reliable network, that
+	// is enough for an operation and its reply.
+	Period = 3
+)
+
+// Group is the state machine of a Raft group.
+type Group[Op, Reply any] interface {
+	// Apply executes the next operation of the log.
+	Apply(Op) Reply
+}
+
+// Driver is a process that gets something done by sending operations to groups.
+type Driver[Op, Reply any] interface {
+	// Tick is called regularly. It sends the operations for which the driver still needs a reply.
+	Tick(send func(group int, op Op))
+	// Receive delivers a group's reply to an operation that this driver sent at any earlier time.
+	Receive(group int, op Op, reply Reply)
+}
+
+// Message is an operation or a reply.
+type Message[T any] interface {
+	fmt.Stringer
+	// Clone returns a deeply equal copy that shares no memory with the original.
+	Clone() T
+}
+
+// Judge creates the nodes of a run, and checks the rules of their protocol.
+type Judge[Op, Reply any] interface {
+	simulator.Namer
+	NewGroup(group int) Group[Op, Reply]
+	NewDriver(node int) Driver[Op, Reply] // at the start of the run, and after each crash
+	// Applied is called after a group has applied an operation. The judge can find out more about the group's
+	// state by applying further operations to replica, a copy of the group that is discarded afterwards.
+	Applied(group int, op Op, reply Reply, replica Group[Op, Reply])
+	Request(node int, request any)
+	State(node int) simulator.State
+	Finish()
+}
+
+// Cluster is a [simulator.System] that consists of groups and drivers.
+type Cluster[Op Message[Op], Reply Message[Reply]] struct {
+	Judge[Op, Reply]
+	world   *simulator.World
+	logs    [Count + 1]log[Op, Reply]
+	drivers map[int]*process[Op, Reply] // by node
+	faults  []Fault                     // that are waiting for their message
+	copies  map[string]int              // how often each message has been sent; only for diagrams
+}
+
+// process is one life of a driver, from its start to its crash.
+type process[Op, Reply any] struct{ Driver[Op, Reply] }
+
+// call is an operation on its way to a group.
+type call[Op, Reply any] struct {
+	op     Op
+	sender *process[Op, Reply]
+	repetition
+}
+
+func (c call[Op, Reply]) String() string { return fmt.Sprint(c.op) }
+
+// response is a reply on its way back.
+type response[Op, Reply any] struct {
+	call  call[Op, Reply]
+	reply Reply
+	repetition
+}
+
+func (r response[Op, Reply]) String() string { return fmt.Sprintf("%v, for %v", r.reply, r.call) }
+
+// repetition is true for a message that has been sent so often that diagrams can leave it out.
+type repetition bool
+
+func (r repetition) Routine() bool { return bool(r) }
+
+// NewCluster returns the system for one run.
+func NewCluster[Op Message[Op], Reply Message[Reply]](w *simulator.World, judge Judge[Op, Reply]) *Cluster[Op, Reply] {
+	return &Cluster[Op, Reply]{
+		Judge: judge, world: w, drivers: map[int]*process[Op, Reply]{}, copies: map[string]int{},
+	}
+}
+
+// Start rebuilds a group from its log, or creates a driver that knows nothing.
+func (c *Cluster[Op, Reply]) Start(node int) {
+	if node > Count {
+		c.drivers[node] = &process[Op, Reply]{c.NewDriver(node)}
+		return
+	}
+	c.logs[node].spare = c.NewGroup(node)
+	c.logs[node].leader = c.replay(node)
+}
+
+// Tick lets a driver send its operations.
+func (c *Cluster[Op, Reply]) Tick(node int) {
+	if node <= Count || c.world.Now()%Period != 0 {
+		return
+	}
+	sender := c.drivers[node]
+	sender.Tick(func(group int, op Op) {
+		if group < 1 || group > Count {
+			c.world.Fail(RuleAddress, "The operation \"%v\" was sent to group %d.", op, group)
+			return
+		}
+		c.send(node, group, call[Op, Reply]{op.Clone(), sender, c.repeats(node, group, op)})
+	})
+}
+
+// Receive delivers an operation to a group, or a reply to a driver.
+func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
+	switch m := message.(type) {
+	case call[Op, Reply]:
+		reply := c.Apply(to, m.op)
+		c.send(to, from, response[Op, Reply]{m, reply, c.repeats(to, from, m.op, reply) && m.repetition})
+	case response[Op, Reply]:
+		if m.call.sender != c.drivers[to] {
+			c.world.Note("discarded, because its receiver has crashed since")
+			return
+		}
+		m.call.sender.Receive(from, m.call.op.Clone(), m.reply.Clone())
+	}
+}
+
+// Request arms a [Fault]. Any other request goes to the judge.
+func (c *Cluster[Op, Reply]) Request(node int, request any) {
+	if fault, ok := request.(Fault); ok {
+		c.faults = append(c.faults, fault)
+		return
+	}
+	c.Judge.Request(node, request)
+}
+
+// State describes a node, if the run is being recorded.
+func (c *Cluster[Op, Reply]) State(node int) simulator.State {
+	if !c.world.Tracing() {
+		return simulator.State{}
+	}
+	return c.Judge.State(node)
+}
+
+// repeats counts a message, and reports whether it has been sent twice before.
+func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) repetition {
+	if !c.world.Tracing() {
+		return false
+	}
+	key := fmt.Sprint(from, to, content)
+	c.copies[key]++
+	return c.copies[key] > 2
+}

@@ -1,0 +1,66 @@
+package groups
+
+import "reflect"
+
+// The rules that hold for every protocol.
+const (
+	RuleReplay  = "A new replica that applies the same log must return the same replies."
+	RuleSharing = "A group must never change a map or a slice that belongs to an operation or a reply."
+	RuleAddress = "An operation must be sent to a group that exists."
+)
+
+// log is the durable state of a group, together with the state machines that apply it.
+type log[Op, Reply any] struct {
+	entries []entry[Op, Reply]
+	leader  Group[Op, Reply]
+
+	// spare is the state machine for the next replay. It is created in advance, so that a constructor cannot hide
+	// the use of global variables by resetting them.
+	spare Group[Op, Reply]
+}
+
+// entry is an operation and its reply. The shared values are the ones that the group has had access to.
+type entry[Op, Reply any] struct {
+	op, sharedOp       Op
+	reply, sharedReply Reply
+}
+
+// Apply commits an operation to a group's log, and returns the group's reply.
+func (c *Cluster[Op, Reply]) Apply(group int, op Op) Reply {
+	l := &c.logs[group]
+	e := entry[Op, Reply]{op: op, sharedOp: op.Clone()}
+	e.sharedReply = l.leader.Apply(e.sharedOp)
+	e.reply = e.sharedReply.Clone()
+	l.entries = append(l.entries, e)
+
+	for i := range l.entries {
+		e := &l.entries[i]
+		if !reflect.DeepEqual(&e.op, &e.sharedOp) {
+			c.world.Fail(RuleSharing, "While applying \"%v\", group %d changed the contents of the log entry \"%v\". "+
+				"Copy a map before you modify it.", op, group, e.op)
+		}
+		if !reflect.DeepEqual(&e.reply, &e.sharedReply) {
+			c.world.Fail(RuleSharing, "While applying \"%v\", group %d changed its earlier reply to \"%v\", which "+
+				"may still be on its way. Put a copy into the reply.", op, group, e.op)
+		}
+	}
+	c.Applied(group, op, e.reply, c.replay(group))
+	return e.reply
+}
+
+// replay returns a new replica that has applied a group's whole log.
+func (c *Cluster[Op, Reply]) replay(group int) Group[Op, Reply] {
+	l := &c.logs[group]
+	replica := l.spare
+	for i := range l.entries {
+		e := &l.entries[i]
+		if reply := replica.Apply(e.op.Clone()); !reflect.DeepEqual(&reply, &e.reply) {
+			c.world.Fail(RuleReplay, "Group %d replied \"%v\" to \"%v\", but a replica that replayed its log replied "+
+				"\"%v\". Does Apply depend on a global variable, a clock, random numbers or the order of a map?",
+				group, e.reply, e.op, reply)
+			break
+		}
+	}
+	l.spare = c.NewGroup(group)
+	return replica
+}

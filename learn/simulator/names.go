@@ -1,0 +1,51 @@
+package simulator
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Namer is implemented by a [System] whose nodes have different roles. Its diagrams call the nodes by their
+// names, and leave out the nodes that take no part in the run.
+type Namer interface {
+	Name(node int) string
+}
+
+func (r *Result) name(node int) string {
+	if r.namer == nil {
+		return fmt.Sprint("node ", node)
+	}
+	return r.namer.Name(node)
+}
+
+func (r *Result) names(nodes []int) string {
+	if r.namer == nil {
+		return fmt.Sprint("the nodes ", nodes)
+	}
+	var names []string
+	for _, node := range nodes {
+		names = append(names, r.name(node))
+	}
+	return strings.Join(names, ", ")
+}
+
+// lanes returns the nodes that a diagram with the given rows shows, and the lane of each, counted from 1.
+func (r *Result) lanes(rows []int) (nodes []int, lane map[int]int) {
+	involved := map[int]bool{}
+	for _, i := range rows {
+		s := r.trace[i]
+		involved[s.node] = true
+		involved[s.from] = true
+		for _, p := range s.lost {
+			involved[p.to] = true
+		}
+	}
+	lane = map[int]int{}
+	for node := 1; node <= r.Plan.Nodes; node++ {
+		if r.namer == nil || involved[node] {
+			nodes = append(nodes, node)
+			lane[node] = len(nodes)
+		}
+	}
+	return nodes, lane
+}
