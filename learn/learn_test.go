@@ -170,7 +170,7 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 	}
 	bin := t.TempDir()
 	build := exec.Command("go", "build", "-o", bin)
-	repeatable := append(steps(t)[:8], "14-gossip")
+	repeatable := append(steps(t)[:8], "14-gossip", "18-shards", "19-transactions")
 	for _, step := range repeatable {
 		build.Args = append(build.Args, "./"+step)
 	}

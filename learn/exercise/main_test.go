@@ -72,6 +72,8 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		12: "must send an Append",
 		13: "must be on the disk",
 		14: "must send its state to exactly one other node",
+		18: "must execute Get and Append",
+		19: "Read must return the committed value",
 	}
 	root := inCopy(t)
 	if err := sources.Track(root, "-test", "./learn/..."); err != nil {

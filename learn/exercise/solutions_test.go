@@ -155,9 +155,14 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 		hangs = append(hangs, hang{s.Number, "loop", "defer func() {}(); for {}", "endless loop"})
 	}
 	inWholeFile := map[int]string{10: "oneLine", 11: "campaign", 12: "advanceCommit", 13: "Ready", 14: "Count"}
+	inWholeFile[18] = "Result"
+	inWholeFile[19] = "Outcome"
 	for _, h := range hangs {
 		t.Run(fmt.Sprint(h.step, " ", h.name), func(t *testing.T) {
-			s := steps[h.step-1]
+			s, err := findStep(fmt.Sprint(h.step))
+			if err != nil {
+				t.Fatal(err)
+			}
 			if s.Function == "" {
 				s.Function = inWholeFile[s.Number]
 			}

@@ -46,6 +46,8 @@ type Judge[Op, Reply any] interface {
 	Applied(group int, op Op, reply Reply, replica Group[Op, Reply])
 	Request(node int, request any)
 	State(node int) simulator.State
+	// Idle reports whether all work is done, so that a run without further faults and requests can end early.
+	Idle() bool
 	Finish()
 }
 
@@ -102,8 +104,12 @@ func (c *Cluster[Op, Reply]) Start(node int) {
 	c.logs[node].leader = c.replay(node)
 }
 
-// Tick lets a driver send its operations.
+// Tick lets a driver send its operations. It also ends a run in which nothing more can happen.
 func (c *Cluster[Op, Reply]) Tick(node int) {
+	if node == 1 && c.world.Calm() > 0 && c.world.InFlight() == 0 && c.Idle() {
+		c.Finish()
+		c.world.Stop()
+	}
 	if node <= Count || c.world.Now()%Period != 0 {
 		return
 	}
@@ -121,8 +127,13 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
 	switch m := message.(type) {
 	case call[Op, Reply]:
-		reply := c.Apply(to, m.op)
-		c.send(to, from, response[Op, Reply]{m, reply, c.repeats(to, from, m.op, reply) && m.repetition})
+		reply := c.commit(to, m.op)
+		repeated := c.repeats(to, from, m.op, reply) && m.repetition
+		if !repeated {
+			c.world.Note("replies %v", reply)
+		}
+		c.inspect(to)
+		c.send(to, from, response[Op, Reply]{m, reply, repeated})
 	case response[Op, Reply]:
 		if m.call.sender != c.drivers[to] {
 			c.world.Note("discarded, because its receiver has crashed since")

@@ -101,8 +101,21 @@ func RandomPlan(seed uint64, nodes, ticks int, request func(*rand.Rand, int) sim
 
 // Script returns a plan without drivers, in which the events happen one after the other.
 func Script(seed uint64, events ...simulator.Event) simulator.Plan {
+	events = slices.Clone(events)
 	for i := range events {
 		events[i].At = i + 1
 	}
 	return simulator.Plan{Seed: seed, Nodes: Count, Ticks: len(events), Events: events}
+}
+
+// Echoes returns a script for each moment of a story. At that moment, all earlier operations arrive again, first
+// from the newest to the oldest, and then the other way round.
+func Echoes(story []simulator.Event) (plans []simulator.Plan) {
+	for moment := 1; moment <= len(story); moment++ {
+		past := story[:moment]
+		reversed := slices.Clone(past)
+		slices.Reverse(reversed)
+		plans = append(plans, Script(0, slices.Concat(past, reversed, past[1:], story[moment:])...))
+	}
+	return plans
 }

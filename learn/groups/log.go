@@ -25,27 +25,40 @@ type entry[Op, Reply any] struct {
 	reply, sharedReply Reply
 }
 
-// Apply commits an operation to a group's log, and returns the group's reply.
+// Apply gives an operation directly to a group, without a driver or the network, and returns the group's reply.
 func (c *Cluster[Op, Reply]) Apply(group int, op Op) Reply {
+	reply := c.commit(group, op)
+	c.world.Note("replies %v", reply)
+	c.inspect(group)
+	return reply
+}
+
+// commit appends an operation to a group's log, and applies it.
+func (c *Cluster[Op, Reply]) commit(group int, op Op) Reply {
 	l := &c.logs[group]
 	e := entry[Op, Reply]{op: op, sharedOp: op.Clone()}
 	e.sharedReply = l.leader.Apply(e.sharedOp)
 	e.reply = e.sharedReply.Clone()
 	l.entries = append(l.entries, e)
+	return e.reply
+}
 
+// inspect checks a group after its latest operation.
+func (c *Cluster[Op, Reply]) inspect(group int) {
+	l := &c.logs[group]
+	latest := l.entries[len(l.entries)-1]
 	for i := range l.entries {
 		e := &l.entries[i]
 		if !reflect.DeepEqual(&e.op, &e.sharedOp) {
 			c.world.Fail(RuleSharing, "While applying \"%v\", group %d changed the contents of the log entry \"%v\". "+
-				"Copy a map before you modify it.", op, group, e.op)
+				"Copy a map before you modify it.", latest.op, group, e.op)
 		}
 		if !reflect.DeepEqual(&e.reply, &e.sharedReply) {
 			c.world.Fail(RuleSharing, "While applying \"%v\", group %d changed its earlier reply to \"%v\", which "+
-				"may still be on its way. Put a copy into the reply.", op, group, e.op)
+				"may still be on its way. Put a copy into the reply.", latest.op, group, e.op)
 		}
 	}
-	c.Applied(group, op, e.reply, c.replay(group))
-	return e.reply
+	c.Applied(group, latest.op, latest.reply, c.replay(group))
 }
 
 // replay returns a new replica that has applied a group's whole log.

@@ -13,5 +13,8 @@ func (w *World) Lose(from, to int, message any) {
 	w.lose(packet{from: from, to: to, message: message, cause: w.current})
 }
 
+// InFlight returns the number of messages that are on their way.
+func (w *World) InFlight() int { return w.inFlight }
+
 // Crash crashes the node whose step is running. It stays down until a Restart event, or until the faults end.
 func (w *World) Crash(node int) { w.nodes[node].up = false }

@@ -80,7 +80,7 @@ func (r *Result) Story(limit int) string {
 	for _, i := range rows {
 		s := r.trace[i]
 		fmt.Fprintf(&b, "  tick %3d  %v", s.tick, r.describe(s))
-		if s.changed && s.state.Text != crashed {
+		if s.changed && s.state.Text != crashed && s.state != (State{}) {
 			fmt.Fprintf(&b, "  ⇒ %s", strings.TrimSuffix(s.state.Text+"; "+s.state.Detail, "; "))
 		}
 		for _, note := range s.notes {

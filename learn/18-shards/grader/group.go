@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
 )
@@ -59,7 +60,6 @@ func (j *Judge) executionOf(op shards.Op) *execution {
 
 // Applied checks a group's reply, and then the state that the operation has left behind.
 func (j *Judge) Applied(group int, op shards.Op, reply shards.Reply, replica Group) {
-	j.world.Note("replies %v", reply)
 	c := check{Judge: j, group: group, op: op, replica: replica}
 	if op.Kind == shards.Get || op.Kind == shards.Append {
 		c.clientOp(reply)
@@ -115,7 +115,7 @@ func (c *check) clientOp(reply shards.Reply) {
 		c.lastSeq[op.Client] = op.Seq
 		c.executed = append(c.executed, execution{op, c.values[op.Key]})
 		rule := RuleServe
-		if c.rejected[op.Value] {
+		if c.rejected[op.Value] && !strings.HasSuffix(reply.Value, op.Value) {
 			rule = RuleRejected
 		}
 		c.expect(rule, reply, shards.Reply{Status: shards.OK, Value: c.values[op.Key]})

@@ -187,6 +187,16 @@ func (j *Judge) State(node int) simulator.State {
 	return state
 }
 
+// Idle reports whether no move and no request is in progress.
+func (j *Judge) Idle() bool {
+	for _, c := range j.clients {
+		if len(c.queue) > 0 {
+			return false
+		}
+	}
+	return !j.config.Moving()
+}
+
 // Finish checks that the calm at the end of the run has let all work finish.
 func (j *Judge) Finish() {
 	if m := j.config.Move; j.config.Moving() {

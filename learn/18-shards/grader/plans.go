@@ -40,12 +40,7 @@ func groupPlans(seeds int) []simulator.Plan {
 		step(1, shards.Freeze, 5), step(3, shards.Install, 5), step(1, shards.Drop, 5), get(3, "a"),
 	}
 	plans := []simulator.Plan{groups.Script(0, story...)}
-	// Each operation arrives again at each later moment.
-	for i, again := range story {
-		for later := i + 1; later <= len(story); later++ {
-			plans = append(plans, groups.Script(0, slices.Insert(slices.Clone(story), later, again)...))
-		}
-	}
+	plans = append(plans, groups.Echoes(story)...)
 	for seed := range uint64(seeds) {
 		plans = append(plans, randomScript(seed+1))
 	}

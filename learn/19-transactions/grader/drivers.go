@@ -141,6 +141,9 @@ type client struct {
 
 func (c *client) begin(r Request) {
 	j := c.judge
+	if r.mustCommit {
+		j.Finish() // If an earlier transaction has left locks behind, it is the one to blame.
+	}
 	w := &watchedCoordinator{client: c, request: r, began: j.world.Now(), replies: map[string]map[int]string{}}
 	t := txn.Transaction{ID: r.ID, Keys: slices.Clone(r.Keys), Compute: w.compute}
 	w.watched = watched{judge: j, role: "coordinator", id: r.ID, participants: r.Participants(), yes: map[int]bool{}}
@@ -222,6 +225,8 @@ func (w *watchedCoordinator) checkSend(group int, op txn.Op) {
 		}
 	case op.Txn == w.id && op.Kind == txn.Prepare:
 		w.checkPrepare(group, op)
+	case op.Kind == txn.Decide && op.Outcome == txn.Committed && w.reported == txn.Aborted && w.decision != txn.Aborted:
+		w.judge.fail(RuleReport, "The coordinator sent \"%v\" after it had reported that T%d is Aborted.", op, w.id)
 	default:
 		w.watched.checkSend(group, op)
 	}

@@ -45,7 +45,6 @@ func (j *Judge) applyScripted(group int, op txn.Op) {
 
 // Applied checks a group's reply, and then the state that the operation has left behind.
 func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
-	j.world.Note("replies %v", reply)
 	c := check{Judge: j, group: group, op: op, txn: j.record(op.Txn)}
 	switch op.Kind {
 	case txn.Read:
@@ -60,6 +59,12 @@ func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
 		c.checkTimeout(reply)
 	}
 	c.probing = true
+	if op.Kind == txn.Prepare && !j.isPrepared(group, op.Txn) {
+		timeout := txn.Op{Kind: txn.Timeout, Txn: op.Txn}
+		if reply := replica.Apply(timeout); reply.Status == txn.InDoubt {
+			c.wrong(RuleVote, timeout, reply, "that Prepare must not have prepared the transaction")
+		}
+	}
 	for _, key := range keys {
 		if txn.GroupOf(key) == group {
 			c.read(key, replica.Apply(txn.Op{Kind: txn.Read, Txn: probeID, Key: key}))
@@ -116,7 +121,11 @@ func (c *check) read(key string, reply txn.Reply) {
 		c.culprit = ""
 		c.wrong(RuleRead, read, reply, "%s had the same version before its latest write", key)
 	case !known && len(it.versions) > it.writes:
-		c.wrong(RuleRead, read, reply, "%s has not been written since it had version %d", key, it.version)
+		if c.culprit != RuleFinishOnce {
+			c.culprit = ""
+		}
+		c.wrong(RuleRead, read, reply, "%s has not been written since it had version %d. A version must depend only "+
+			"on the writes in the log", key, it.version)
 	default:
 		it.version = reply.Version
 		it.versions[reply.Version] = it.writes

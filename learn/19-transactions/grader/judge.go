@@ -165,12 +165,20 @@ func (j *Judge) State(node int) simulator.State {
 	return simulator.State{Text: strings.Join(values, " "), Detail: strings.Join(locks, ", ")}
 }
 
+// Idle reports whether no transaction holds a lock, and all running coordinators are done.
+func (j *Judge) Idle() bool {
+	hasLocks := slices.ContainsFunc(j.holds[:], func(holds []hold) bool { return len(holds) > 0 })
+	isBusy := func(c *watchedCoordinator) bool { return j.isRunning(c) && !c.isDone() }
+	return !hasLocks && !slices.ContainsFunc(j.attempts, isBusy)
+}
+
+func (j *Judge) isRunning(c *watchedCoordinator) bool { return c.client == j.clients[c.client.node] }
+
 // Finish checks that the calm at the end of the run has let all transactions end, and then checks the history.
 func (j *Judge) Finish() {
-	isRunning := func(c *watchedCoordinator) bool { return c.client == j.clients[c.client.node] }
 	for _, c := range j.attempts {
 		rule := RuleRecover
-		if isRunning(c) {
+		if j.isRunning(c) {
 			rule = RuleEnds
 		}
 		for group := 1; group <= groups.Count; group++ {
@@ -181,7 +189,7 @@ func (j *Judge) Finish() {
 		}
 	}
 	for _, c := range j.attempts {
-		if isRunning(c) && c.reported == txn.Undecided {
+		if j.isRunning(c) && c.reported == txn.Undecided {
 			j.fail(RuleEnds, "The coordinator of T%d has not reported an outcome. It must retry each operation "+
 				"until it gets a reply, and must abort after a No.", c.id)
 		}

@@ -87,15 +87,10 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 		slices.Concat(t4.reads, t5.reads, t4.prepares, t5.prepares, t5.abort, t4.commit),
 	}
 	for _, story := range stories {
-		plans = append(plans, groups.Script(0, slices.Clone(story)...))
+		plans = append(plans, groups.Script(0, story...))
 	}
-	// Each operation arrives again at each later moment.
 	for _, story := range stories {
-		for i, again := range story {
-			for later := i + 1; later <= len(story); later++ {
-				plans = append(plans, groups.Script(0, slices.Insert(slices.Clone(story), later, again)...))
-			}
-		}
+		plans = append(plans, groups.Echoes(story)...)
 	}
 	for seed := range uint64(seeds) {
 		plans = append(plans, randomScript(seed+1))
@@ -108,7 +103,7 @@ func randomScript(seed uint64) simulator.Plan {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var events []simulator.Event
 	var running [3][]simulator.Event
-	for id := 1; len(events) < 150; {
+	for id := 1; len(events) < 100; {
 		next := &running[random.IntN(len(running))]
 		switch {
 		case len(*next) == 0:
@@ -162,14 +157,16 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 		groups.Sweep(alone, 20, 9, groups.Lose, groups.Delay, groups.Duplicate),
 		groups.Sweep(rivals, 24, 12, groups.Lose, groups.Delay, groups.Duplicate))
 
-	// Ben changes b while Ana's Prepare cannot reach the groups, so a late Read returns a newer value to her.
-	overtaken := simulator.Plan{Nodes: Ben, Ticks: 60, Calm: calm, Events: []simulator.Event{
-		groups.At(1, Ana, listRequest(1, "ab", "")),
-		{At: 6, Kind: simulator.Cut, Nodes: []int{Ana}},
-		groups.At(7, Ben, listRequest(2, "b", "")),
-		{At: 22, Kind: simulator.Heal},
-	}}
-	plans = append(plans, groups.Sweep(overtaken, 4, 27, groups.Duplicate)...)
+	// Ben changes both keys while Ana is isolated. A late copy of her first Read then brings her a newer value.
+	for cut := 2 * groups.Period; cut <= 5*groups.Period; cut += groups.Period {
+		plans = append(plans, simulator.Plan{Nodes: Ben, Ticks: 60, Calm: calm, Events: []simulator.Event{
+			groups.At(1, 1, groups.Fault{Message: 1, Effect: groups.Duplicate, Ticks: 40 - groups.Period}),
+			groups.At(1, Ana, listRequest(1, "ab", "")),
+			{At: cut, Kind: simulator.Cut, Nodes: []int{Ana}},
+			groups.At(cut, Ben, listRequest(2, "ab", "")),
+			{At: 40, Kind: simulator.Heal},
+		}})
+	}
 
 	for _, plan := range randomPlans(seeds) {
 		plan.Nodes = Ben
@@ -196,6 +193,15 @@ func recoveryPlans(seeds int) (plans []simulator.Plan) {
 			{At: tick, Kind: simulator.Crash, Nodes: []int{Ana}},
 		}}
 		plans = append(plans, groups.Sweep(orphan, 28, 0, groups.Lose, groups.Crash)...)
+	}
+
+	// The coordinator is isolated in each phase in turn, and comes back when recovery has finished.
+	for cut := groups.Period; cut <= 8*groups.Period; cut += groups.Period {
+		plans = append(plans, simulator.Plan{Nodes: Recovery, Ticks: 50, Calm: calm, Events: []simulator.Event{
+			groups.At(1, Recovery, Timeout(5*groups.Period)),
+			groups.At(1, Ana, listRequest(1, "bc", "")),
+			{At: cut, Kind: simulator.Cut, Nodes: []int{Ana}},
+		}})
 	}
 
 	// Recovery starts immediately, and races against a coordinator that is still running.

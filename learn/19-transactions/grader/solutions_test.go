@@ -1,0 +1,413 @@
+package grader
+
+import (
+	"cmp"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
+	"github.com/prakashpandey/vegadb/learn/groups"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// mistakes maps each bug that the second solution can have to the rule that the verdict must name.
+var mistakes = map[bug]string{
+	"keeps locks in a global variable":          groups.RuleReplay,
+	"takes versions from a clock":               RuleRead,
+	"empties the map of Prepare":                groups.RuleSharing,
+	"never changes a version":                   RuleRead,
+	"reads past a lock":                         RuleReadLock,
+	"validates nothing":                         RuleValidate,
+	"validates only writes":                     RuleValidate,
+	"locks only writes":                         RuleLock,
+	"always votes No":                           RuleVote,
+	"waits for a lock":                          RuleVote,
+	"locks before it validates":                 RuleVote,
+	"conflicts with its own locks":              RuleVote,
+	"locks the whole group":                     RuleVote,
+	"prepares after an abort":                   RuleLatePrepare,
+	"prepares after a commit":                   RuleLatePrepare,
+	"lets the last decision win":                RuleDecision,
+	"forgets the decision on Finish":            RuleDecision,
+	"applies the writes of an abort":            RuleFinish,
+	"keeps the locks after an abort":            RuleFinish,
+	"releases the locks of others":              RuleFinish,
+	"applies Finish twice":                      RuleFinishOnce,
+	"aborts on a timeout":                       RuleTimeout,
+	"does not send its read versions":           RulePrepare,
+	"lets a late Read replace a value":          RulePrepare,
+	"commits with a majority":                   RuleVotes,
+	"counts a Yes twice":                        RuleVotes,
+	"decides at the last participant":           RuleVotes,
+	"recovery proposes to commit":               RuleVotes,
+	"recovery aborts without asking":            RuleObey,
+	"recovery ignores the decision":             RuleObey,
+	"recovery reads a global variable":          RuleObey,
+	"coordinator ignores the decision":          RuleObey,
+	"reports success after the votes":           RuleReport,
+	"reports an abort after proposing a commit": RuleReport,
+	"always aborts":                             RuleCommit,
+	"retries after a No":                        RuleEnds,
+	"leaves Finish to recovery":                 RuleEnds,
+	"sends Finish only once":                    RuleEnds,
+	"recovery does nothing":                     RuleRecover,
+	"recovery sends Finish only once":           RuleRecover,
+}
+
+func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
+	for mistake, rule := range mistakes {
+		t.Run(string(mistake), func(t *testing.T) {
+			result := simulator.Find(plansFor(mistake, rule), mistake.solution().Build)
+			if result == nil {
+				t.Fatal("the grader accepts this solution")
+			}
+			if result.Rule != rule {
+				t.Errorf("the verdict is %q (%s); want %q", result.Rule, result.Detail, rule)
+			}
+			if rows := strings.Count(result.Story(1000), "\n"); rows == 0 || rows > 45 {
+				t.Errorf("the diagram has %d rows; want 1 to 45. It ends with:\n%s", rows, result.Story(12))
+			}
+		})
+	}
+}
+
+// plansFor leaves out the parts before the one that finds a mistake, except in the long form of the tests.
+func plansFor(mistake bug, rule string) []simulator.Plan {
+	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
+	parts := [][]simulator.Plan{groupPlans(5), coordinatorPlans(5), recoveryPlans(5)}
+	first := 0
+	switch {
+	case strings.HasPrefix(string(mistake), "recovery"), mistake == "coordinator ignores the decision":
+		first = 2
+	case number >= 11:
+		first = 1
+	}
+	return slices.Concat(parts[suite.Size(first, 0):]...)
+}
+
+func TestGrade_AcceptsADifferentDesign(t *testing.T) {
+	if result := Grade(bug("").solution(), suite.Size(5, 1000)); result != nil {
+		t.Errorf("%s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
+	}
+}
+
+func TestPage_HasAMistakeForEachRule(t *testing.T) {
+	page, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	caught := map[string]bool{"18": true} // by TestHistory_RevealsMistakesWithoutTheOtherRules
+	for _, rule := range mistakes {
+		number, _, _ := strings.Cut(rule, ".")
+		caught[number] = true
+	}
+	rules := regexp.MustCompile(`(?m)^(\d+)\. \*\*`).FindAllStringSubmatch(string(page), -1)
+	if len(rules) == 0 {
+		t.Fatal("the page has no numbered rules")
+	}
+	for _, rule := range rules {
+		if !caught[rule[1]] {
+			t.Errorf("no mistake breaks rule %s", rule[1])
+		}
+	}
+}
+
+// The other rules catch each mistake before it damages the history, so this test switches them off.
+func TestHistory_RevealsMistakesWithoutTheOtherRules(t *testing.T) {
+	skew := simulator.Plan{Nodes: Recovery, Ticks: 40, Calm: calm, Events: []simulator.Event{
+		groups.At(1, Ana, listRequest(1, "b", "a")),
+		groups.At(1, Ben, listRequest(2, "a", "b")),
+	}}
+	// Ana is isolated after her reads, and sends her Prepares when Ben has finished.
+	slow := skew
+	slow.Events = append(slices.Clone(skew.Events), simulator.Event{At: 9, Kind: simulator.Cut, Nodes: []int{Ana}})
+	for _, mistake := range []bug{"validates only writes", "locks only writes"} {
+		solution := mistake.solution()
+		result := simulator.Find(append(groups.Sweep(skew, 12, 3, groups.Lose), slow),
+			func(w *simulator.World) simulator.System {
+				j := solution.NewJudge(w)
+				j.fail = func(rule, format string, args ...any) {
+					if rule == RuleSerializable {
+						w.Fail(rule, format, args...)
+					}
+				}
+				return j.System()
+			})
+		if result == nil || result.Rule != RuleSerializable {
+			t.Errorf("a solution that %s has the result %+v; want %q", mistake, result, RuleSerializable)
+		}
+	}
+}
+
+// bug selects a mistake of the second solution, which is correct if the bug is empty.
+//
+// Unlike the reference solution, its group has no lock table, lets readers share a key, remembers a No, and uses the
+// ID of the last writer as the version. Its coordinator talks to one group at a time, gives up after a while, and
+// aborts without storing a decision.
+type bug string
+
+func (b bug) solution() Solution {
+	// These variables stand for global ones.
+	pending := map[int]txn.Op{}
+	outcomes := map[int]txn.Outcome{}
+	clock := 0
+	return Solution{
+		NewGroup: func() Group {
+			g := &sharingGroup{
+				bug: b, clock: &clock, data: map[string]txn.Reply{}, pending: map[int]txn.Op{},
+				old: map[int]txn.Op{}, closed: map[int]bool{}, decisions: map[int]txn.Outcome{},
+			}
+			if b == "keeps locks in a global variable" {
+				clear(pending)
+				g.pending = pending
+			}
+			return g
+		},
+		NewCoordinator: func(t txn.Transaction) Coordinator {
+			delete(outcomes, t.ID)
+			return &serialDriver{
+				bug: b, txn: t, participants: t.Participants(), reads: map[string]txn.Reply{}, outcomes: outcomes,
+			}
+		},
+		NewRecovery: func(id int, participants []int) Driver {
+			d := &serialDriver{
+				bug: b, txn: txn.Transaction{ID: id}, participants: participants, proposal: txn.Aborted,
+				isRecovery: true, outcomes: outcomes,
+			}
+			switch b {
+			case "recovery proposes to commit":
+				d.proposal = txn.Committed
+			case "recovery aborts without asking":
+				d.outcome = txn.Aborted
+			case "recovery reads a global variable":
+				d.outcome = outcomes[id]
+			}
+			return d
+		},
+	}
+}
+
+type sharingGroup struct {
+	bug       bug
+	clock     *int
+	data      map[string]txn.Reply
+	pending   map[int]txn.Op
+	old       map[int]txn.Op
+	closed    map[int]bool // the transactions that can no longer be prepared
+	decisions map[int]txn.Outcome
+}
+
+func (g *sharingGroup) conflicts(key string, writing bool) bool {
+	for _, op := range g.pending {
+		_, reads := op.Versions[key]
+		_, writes := op.Writes[key]
+		if writes || (reads && writing && g.bug != "locks only writes") || (writing && g.bug == "locks the whole group") {
+			return true
+		}
+	}
+	return false
+}
+
+func (g *sharingGroup) Apply(op txn.Op) txn.Reply {
+	reply := txn.Reply{Status: txn.OK}
+	switch op.Kind {
+	case txn.Read:
+		if g.conflicts(op.Key, false) && g.bug != "reads past a lock" {
+			return txn.Reply{Status: txn.Locked}
+		}
+		reply.Value = g.data[op.Key].Value
+		reply.Version = g.data[op.Key].Version
+	case txn.Prepare:
+		reply.Status = g.prepare(op)
+	case txn.Decide:
+		if g.bug == "lets the last decision win" {
+			delete(g.decisions, op.Txn)
+		}
+		reply.Outcome = cmp.Or(g.decisions[op.Txn], op.Outcome)
+		g.decisions[op.Txn] = reply.Outcome
+	case txn.Finish:
+		g.finish(op)
+	case txn.Timeout:
+		if prepare, ok := g.pending[op.Txn]; ok {
+			reply = txn.Reply{Status: txn.InDoubt, Participants: slices.Clone(prepare.Participants)}
+		}
+		if g.bug == "aborts on a timeout" {
+			delete(g.pending, op.Txn)
+		}
+	}
+	return reply
+}
+
+func (g *sharingGroup) prepare(op txn.Op) txn.Status {
+	if _, ok := g.pending[op.Txn]; ok && g.bug != "conflicts with its own locks" {
+		return txn.Yes
+	}
+	if g.closed[op.Txn] || g.bug == "always votes No" {
+		return txn.No
+	}
+	for key, version := range op.Versions {
+		_, writing := op.Writes[key]
+		unchecked := g.bug == "validates nothing" || (g.bug == "validates only writes" && !writing)
+		locked := g.conflicts(key, writing)
+		if locked && g.bug == "waits for a lock" {
+			return txn.Locked
+		}
+		if locked || (g.data[key].Version != version && !unchecked) {
+			g.closed[op.Txn] = true
+			if g.bug == "locks before it validates" {
+				g.pending[op.Txn] = op
+			}
+			return txn.No
+		}
+	}
+	g.pending[op.Txn] = op
+	return txn.Yes
+}
+
+func (g *sharingGroup) finish(op txn.Op) {
+	aborts := op.Outcome == txn.Aborted
+	prepare, ok := g.pending[op.Txn]
+	if g.bug == "applies Finish twice" {
+		if !ok {
+			prepare = g.old[op.Txn]
+		}
+		g.old[op.Txn] = prepare
+	}
+	for key, value := range prepare.Writes {
+		*g.clock++
+		version := op.Txn
+		switch g.bug {
+		case "never changes a version":
+			version = 0
+		case "takes versions from a clock":
+			version = *g.clock
+		}
+		if !aborts || g.bug == "applies the writes of an abort" {
+			g.data[key] = txn.Reply{Value: value, Version: version}
+		}
+	}
+	g.closed[op.Txn] = true
+	switch {
+	case g.bug == "prepares after an abort" && aborts, g.bug == "prepares after a commit" && !aborts:
+		delete(g.closed, op.Txn)
+	case g.bug == "keeps the locks after an abort" && aborts:
+		return
+	case g.bug == "releases the locks of others" && ok:
+		clear(g.pending)
+	case g.bug == "forgets the decision on Finish":
+		delete(g.decisions, op.Txn)
+	case g.bug == "empties the map of Prepare":
+		clear(prepare.Writes)
+	}
+	delete(g.pending, op.Txn)
+}
+
+// serialDriver is both the coordinator and the recovery.
+type serialDriver struct {
+	bug               bug
+	txn               txn.Transaction
+	participants      []int
+	isRecovery        bool
+	reads             map[string]txn.Reply
+	voted, finished   int // how many participants have replied
+	proposal, outcome txn.Outcome
+	outcomes          map[int]txn.Outcome
+	ticks, decides    int
+}
+
+func (d *serialDriver) Outcome() txn.Outcome {
+	switch {
+	case d.bug == "reports success after the votes":
+		return cmp.Or(d.proposal, d.outcome)
+	case d.bug == "reports an abort after proposing a commit" && d.outcome == txn.Undecided && d.decides > 1:
+		return txn.Aborted
+	}
+	return d.outcome
+}
+
+func (d *serialDriver) Tick(send func(int, txn.Op)) {
+	d.ticks++
+	givesUp := (d.ticks > 20 && d.bug != "retries after a No") || d.bug == "always aborts"
+	if givesUp && d.proposal == txn.Undecided {
+		d.outcome = txn.Aborted
+	}
+	op := txn.Op{Txn: d.txn.ID}
+	switch {
+	case d.finished == len(d.participants):
+	case d.isRecovery && d.bug == "recovery does nothing":
+	case d.outcome != txn.Undecided && d.bug == "leaves Finish to recovery":
+	case d.outcome != txn.Undecided:
+		op.Kind = txn.Finish
+		op.Outcome = d.outcome
+		stubborn := map[bool]bug{true: "recovery ignores the decision", false: "coordinator ignores the decision"}
+		if d.bug == stubborn[d.isRecovery] {
+			op.Outcome = cmp.Or(d.proposal, d.outcome)
+		}
+		send(d.participants[d.finished], op)
+		if d.bug == "sends Finish only once" || (d.isRecovery && d.bug == "recovery sends Finish only once") {
+			d.finished++
+		}
+	case d.proposal != txn.Undecided:
+		d.decides++
+		op.Kind = txn.Decide
+		op.Outcome = d.proposal
+		if d.bug == "decides at the last participant" {
+			send(slices.Max(d.participants), op)
+		} else {
+			send(d.participants[0], op)
+		}
+	case len(d.reads) < len(d.txn.Keys):
+		op.Kind = txn.Read
+		op.Key = d.txn.Keys[len(d.reads)]
+		send(txn.GroupOf(op.Key), op)
+	default:
+		send(d.participants[d.voted], d.prepare(d.participants[d.voted]))
+	}
+}
+
+func (d *serialDriver) prepare(group int) txn.Op {
+	values := map[string]string{}
+	for key, read := range d.reads {
+		values[key] = read.Value
+	}
+	op := txn.Op{
+		Kind: txn.Prepare, Txn: d.txn.ID, Participants: d.participants,
+		Versions: map[string]int{}, Writes: d.txn.Compute(values),
+	}
+	for key, read := range d.reads {
+		_, written := op.Writes[key]
+		if txn.GroupOf(key) != group {
+			delete(op.Writes, key)
+		} else if written || d.bug != "does not send its read versions" {
+			op.Versions[key] = read.Version
+		}
+	}
+	return op
+}
+
+func (d *serialDriver) Receive(group int, op txn.Op, reply txn.Reply) {
+	voting := d.proposal == txn.Undecided && d.outcome == txn.Undecided
+	switch {
+	case op.Kind == txn.Read && reply.Status == txn.OK:
+		if _, ok := d.reads[op.Key]; !ok || d.bug == "lets a late Read replace a value" {
+			d.reads[op.Key] = reply
+		}
+	case voting && reply.Status == txn.No && d.bug != "retries after a No":
+		d.outcome = txn.Aborted
+	case voting && reply.Status == txn.Yes && (group == d.participants[d.voted] || d.bug == "counts a Yes twice"):
+		d.voted++
+		if d.voted == len(d.participants) || (d.bug == "commits with a majority" && d.voted > len(d.participants)/2) {
+			d.proposal = txn.Committed
+		}
+	case op.Kind == txn.Decide:
+		d.outcome = reply.Outcome
+		d.outcomes[d.txn.ID] = reply.Outcome
+	case op.Kind == txn.Finish && d.finished < len(d.participants) && group == d.participants[d.finished]:
+		d.finished++
+	}
+}
