@@ -15,11 +15,11 @@ func main() {
 	hang.Watch()
 	log.SetFlags(0)
 	plan := simulator.Plan{Nodes: grader.Ana, Ticks: 40, Calm: 100, Events: []simulator.Event{
-		groups.At(1, 1, groups.Fault{Message: 3, Effect: groups.Lose}), // the reply to the Append
+		groups.At(1, 1, groups.Fault{Message: 2, Effect: groups.Lose}), // the reply to the Append
 		groups.At(1, grader.Ana, grader.ClientRequest{Key: "a", Text: "<milk>"}),
-		groups.At(2, grader.Mover1, grader.MoveRequest{Shard: 0, To: 2}),
-		{At: 8, Kind: simulator.Crash, Nodes: []int{grader.Mover1}},
-		{At: 9, Kind: simulator.Restart, Nodes: []int{grader.Mover1}},
+		groups.At(5, grader.Mover1, grader.MoveRequest{Shard: 0, To: 2}),
+		{At: 11, Kind: simulator.Crash, Nodes: []int{grader.Mover1}},
+		{At: 13, Kind: simulator.Restart, Nodes: []int{grader.Mover1}},
 	}}
 	var judge *grader.Judge
 	result := simulator.Run(plan, func(w *simulator.World) simulator.System {

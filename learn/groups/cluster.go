@@ -2,6 +2,8 @@ package groups
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
@@ -38,7 +40,7 @@ type Message[T any] interface {
 
 // Judge creates the nodes of a run, and checks the rules of their protocol.
 type Judge[Op, Reply any] interface {
-	simulator.Namer
+	Name(node int) string
 	NewGroup(group int) Group[Op, Reply]
 	NewDriver(node int) Driver[Op, Reply] // at the start of the run, and after each crash
 	// Applied is called after a group has applied an operation. The judge can find out more about the group's
@@ -107,20 +109,51 @@ func (c *Cluster[Op, Reply]) Start(node int) {
 // Tick lets a driver send its operations. It also ends a run in which nothing more can happen.
 func (c *Cluster[Op, Reply]) Tick(node int) {
 	if node == 1 && c.world.Calm() > 0 && c.world.InFlight() == 0 && c.Idle() {
+		c.world.Note("all work is done, so the run ends")
 		c.Finish()
 		c.world.Stop()
 	}
 	if node <= Count || c.world.Now()%Period != 0 {
 		return
 	}
+	type outgoing struct {
+		group int
+		call[Op, Reply]
+	}
+	var outbox []outgoing
 	sender := c.drivers[node]
+	returned := false
 	sender.Tick(func(group int, op Op) {
-		if group < 1 || group > Count {
-			c.world.Fail(RuleAddress, "The operation \"%v\" was sent to group %d.", op, group)
+		if returned || group < 1 || group > Count {
+			c.world.Fail(RuleAddress, "%s sent \"%v\" to group %d.", c.Name(node), op, group)
 			return
 		}
-		c.send(node, group, call[Op, Reply]{op.Clone(), sender, c.repeats(node, group, op)})
+		repeated := c.repeats(node, group, op)
+		isSame := func(other outgoing) bool { return other.String() == op.String() }
+		if c.world.Tracing() && !bool(repeated) && !slices.ContainsFunc(outbox, isSame) {
+			c.world.Note("sends %v", op)
+		}
+		outbox = append(outbox, outgoing{group, call[Op, Reply]{op.Clone(), sender, repeated}})
 	})
+	returned = true
+	// A driver that iterates over a map sends in a random order. Sorting keeps such a run repeatable.
+	slices.SortStableFunc(outbox, func(a, b outgoing) int {
+		if a.group != b.group {
+			return a.group - b.group
+		}
+		return strings.Compare(a.String(), b.String())
+	})
+	for _, message := range outbox {
+		c.send(node, message.group, message.call)
+	}
+}
+
+// Order puts the drivers to the left of the groups, where their arrows do not cover the states of the groups.
+func (c *Cluster[Op, Reply]) Order() (nodes []int) {
+	for i := range c.world.Nodes() {
+		nodes = append(nodes, 1+(Count+i)%c.world.Nodes())
+	}
+	return nodes
 }
 
 // Receive delivers an operation to a group, or a reply to a driver.
@@ -160,12 +193,16 @@ func (c *Cluster[Op, Reply]) State(node int) simulator.State {
 	return c.Judge.State(node)
 }
 
-// repeats counts a message, and reports whether it has been sent twice before.
+// repeats counts a message, and reports whether it has been sent so often that it is no longer of interest.
 func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) repetition {
 	if !c.world.Tracing() {
 		return false
 	}
-	key := fmt.Sprint(from, to, content)
+	isCalm := c.world.Calm() > 0
+	key := fmt.Sprint(isCalm, from, to, content)
 	c.copies[key]++
-	return c.copies[key] > 2
+	if isCalm {
+		return c.copies[key] > 2
+	}
+	return c.copies[key] > 4 // While messages are being lost, a retry may be the one that matters.
 }

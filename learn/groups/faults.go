@@ -44,17 +44,17 @@ func (c *Cluster[Op, Reply]) send(from, to int, message any) {
 	}
 	switch fault := c.faults[i]; fault.Effect {
 	case Lose:
-		w.Note("the message to %s is lost", c.Name(to))
+		w.Note("lost on the way to %s", c.Name(to))
 		w.Lose(from, to, message)
 	case Crash:
-		w.Note("crashes after sending a message to %s", c.Name(to))
+		w.Note("crashes after the message to %s", c.Name(to))
 		w.Send(from, to, message)
 		w.Crash(from)
 	case Delay:
-		w.Note("the message to %s is delayed", c.Name(to))
+		w.Note("delayed on the way to %s", c.Name(to))
 		w.SendLate(from, to, message, fault.Ticks)
 	case Duplicate:
-		w.Note("the message to %s will arrive twice", c.Name(to))
+		w.Note("duplicated on the way to %s", c.Name(to))
 		w.Send(from, to, message)
 		w.SendLate(from, to, message, fault.Ticks)
 	}

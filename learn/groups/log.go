@@ -6,7 +6,7 @@ import "reflect"
 const (
 	RuleReplay  = "A new replica that applies the same log must return the same replies."
 	RuleSharing = "A group must never change a map or a slice that belongs to an operation or a reply."
-	RuleAddress = "An operation must be sent to a group that exists."
+	RuleAddress = "An operation must be sent to a group that exists, and only during Tick."
 )
 
 // log is the durable state of a group, together with the state machines that apply it.

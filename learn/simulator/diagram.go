@@ -212,7 +212,7 @@ func (r *Result) HTML(title string) string {
 		" × is a lost message. Routine messages that change nothing are left out."
 	if r.namer != nil {
 		legend = strings.Replace(legend, "A green line is a leader, a dotted line is a crashed node,",
-			"A dotted line is a crashed node,", 1)
+			"Nodes that take no part are not shown. A dotted line is a crashed node,", 1)
 	}
 	if _, omitted := r.rows(maxRows); omitted > 0 {
 		legend += fmt.Sprintf(" So are the first %d steps.", omitted)

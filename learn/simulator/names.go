@@ -9,6 +9,7 @@ import (
 // names, and leave out the nodes that take no part in the run.
 type Namer interface {
 	Name(node int) string
+	Order() []int // all nodes, from left to right
 }
 
 func (r *Result) name(node int) string {
@@ -41,7 +42,11 @@ func (r *Result) lanes(rows []int) (nodes []int, lane map[int]int) {
 		}
 	}
 	lane = map[int]int{}
-	for node := 1; node <= r.Plan.Nodes; node++ {
+	order := allNodes(r.Plan.Nodes)
+	if r.namer != nil {
+		order = r.namer.Order()
+	}
+	for _, node := range order {
 		if r.namer == nil || involved[node] {
 			nodes = append(nodes, node)
 			lane[node] = len(nodes)

@@ -62,8 +62,8 @@ func (w *watchedClient) begin() {
 
 func (w *watchedClient) Tick(send func(int, shards.Op)) {
 	w.Client.Tick(func(group int, op shards.Op) {
-		w.checkSend(op)
 		send(group, op)
+		w.checkSend(op)
 	})
 	w.collect()
 }

@@ -108,6 +108,9 @@ func (c *check) clientOp(reply shards.Reply) {
 		c.harmless = RuleRejected
 		c.rejected[op.Value] = true
 		c.expect(c.ruleAgainstServing(shard), reply, shards.Reply{Status: shards.WrongGroup})
+	case reply.Status == shards.WrongGroup && c.isFrozen(c.group, c.latest.Shard):
+		c.world.Fail(RuleOthers, "Group %d replied WrongGroup to \"%v\", although only shard %d is frozen.",
+			c.group, op, c.latest.Shard)
 	case op.Kind == shards.Get:
 		c.expect(RuleServe, reply, shards.Reply{Status: shards.OK, Value: c.values[op.Key]})
 	default:
@@ -176,7 +179,11 @@ func (c *check) fail(rule string, shard int, format string, args ...any) {
 	case c.op.Kind == shards.Install && c.op.Shard == shard:
 		rule = RuleTransfer
 	}
-	c.world.Fail(rule, "After \"%v\", group %d %s.", c.op, c.group, fmt.Sprintf(format, args...))
+	after := "After"
+	if c.harmless == RuleRepeat || c.harmless == RuleOnce {
+		after = "After another copy of"
+	}
+	c.world.Fail(rule, "%s \"%v\", group %d %s.", after, c.op, c.group, fmt.Sprintf(format, args...))
 }
 
 // probeServed tests the values and the sessions of a shard that the group must serve.
@@ -235,8 +242,9 @@ func (c *check) probeNotServed(shard int) {
 	}
 	for _, kind := range []shards.Kind{shards.Get, shards.Append} {
 		if reply := c.replica.Apply(probe(kind, keys[shard])); reply.Status != shards.WrongGroup {
-			c.fail(c.ruleAgainstServing(shard), shard, "would reply \"%v\" to %s of %s, although it must not serve "+
-				"shard %d", reply, [...]string{shards.Get: "a Get", shards.Append: "an Append"}[kind], keys[shard], shard)
+			name := [...]string{shards.Get: "a Get of", shards.Append: "an Append to"}[kind]
+			c.fail(c.ruleAgainstServing(shard), shard, "would reply \"%v\" to %s %s, although it must not serve "+
+				"shard %d", reply, name, keys[shard], shard)
 		}
 	}
 }

@@ -140,7 +140,8 @@ func (j *Judge) NewDriver(node int) Driver {
 		return &watchedMover{Mover: j.movers[node], judge: j, hasData: map[int]bool{}, installed: map[int]bool{}}
 	}
 	j.lastID++
-	j.clients[node] = &watchedClient{Client: j.solution.NewClient(j.lastID, register{j}), judge: j, node: node, id: j.lastID}
+	client := j.solution.NewClient(j.lastID, register{j})
+	j.clients[node] = &watchedClient{Client: client, judge: j, node: node, id: j.lastID}
 	return j.clients[node]
 }
 

@@ -78,7 +78,8 @@ func (j *Judge) checkProgress(next shards.Config) {
 		j.world.Fail(RuleComplete, "The configuration changed before group %d had applied the Install of move %d.",
 			m.To, m.Number)
 	case next.Owners != moved:
-		j.world.Fail(RuleComplete, "After move %d, the owners must be %v, but they are %v.", m.Number, moved, next.Owners)
+		j.world.Fail(RuleComplete, "After move %d, the owners must be %v, but they are %v.",
+m.Number, moved, next.Owners)
 	case !next.Moving() && m.applied < shards.Drop:
 		j.world.Fail(RuleComplete, "Move %d was cleared before group %d had applied its Drop. If the mover crashes "+
 			"now, nobody will ever delete the old copy.", m.Number, m.From)
@@ -95,8 +96,8 @@ type watchedMover struct {
 
 func (w *watchedMover) Tick(send func(int, shards.Op)) {
 	w.Mover.Tick(func(group int, op shards.Op) {
-		w.checkSend(group, op)
 		send(group, op)
+		w.checkSend(group, op)
 	})
 }
 

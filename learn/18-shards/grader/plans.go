@@ -37,7 +37,7 @@ func groupPlans(seeds int) []simulator.Plan {
 		get(1, "a"), add(1, "a", 1), add(1, "b", 2), add(1, "d", 3), add(2, "a", 4),
 		step(1, shards.Freeze, 1), add(1, "a", 4), step(2, shards.Install, 1), add(2, "a", 4), step(1, shards.Drop, 1),
 		step(2, shards.Freeze, 3), add(1, "a", 5), step(1, shards.Install, 3), step(2, shards.Drop, 3), add(1, "a", 5),
-		step(1, shards.Freeze, 5), step(3, shards.Install, 5), step(1, shards.Drop, 5), get(3, "a"),
+		step(1, shards.Freeze, 5), add(1, "b", 6), step(3, shards.Install, 5), step(1, shards.Drop, 5),
 	}
 	plans := []simulator.Plan{groups.Script(0, story...)}
 	plans = append(plans, groups.Echoes(story)...)

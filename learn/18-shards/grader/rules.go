@@ -25,7 +25,7 @@ const (
 
 // The rules for a client.
 const (
-	RuleRetry        = "16. All attempts of a request must be identical, and each Append needs a higher sequence number."
+	RuleRetry        = "16. Retries must be identical, and each new Append needs a higher sequence number."
 	RuleLinearizable = "17. The results of the clients must be linearizable."
 	RuleProgress     = "18. Once the faults end, every request must finish."
 )

@@ -39,6 +39,7 @@ var mistakes = map[bug]string{
 	"installs again":                       RuleRepeat,
 	"freezes again":                        RuleRepeat,
 	"drops again":                          RuleRepeat,
+	"blocks all writes during a move":      RuleOthers,
 	"freezes all shards":                   RuleOthers,
 	"client waits for any move":            RuleOthers,
 	"never moves":                          RuleRecord,
@@ -261,6 +262,9 @@ func (g *flatGroup) serve(op shards.Op) shards.Reply {
 	}
 	if op.Kind == shards.Append {
 		id := [2]int{shard, op.Client}
+		if g.bug == "blocks all writes during a move" && len(g.outbox) > 0 && op.Seq > g.sessions[id].Seq {
+			return shards.Reply{Status: shards.WrongGroup}
+		}
 		session := g.sessions[id]
 		switch {
 		case g.bug == "has no sessions":

@@ -17,6 +17,7 @@ type watched struct {
 	participants []int
 
 	yes       map[int]bool // the groups from which it has received a Yes
+	confirmed map[int]bool // the groups from which it has received a reply to Finish
 	decision  txn.Outcome  // from a reply to Decide
 	mayCommit bool         // whether a proposal of Committed may exist, as far as the driver can tell
 	gaveUp    bool         // whether it has acted on an abort
@@ -55,7 +56,11 @@ func (w *watched) checkSend(group int, op txn.Op) {
 	case op.Kind == txn.Decide:
 	case op.Kind == txn.Finish:
 		if !hasOutcome || !w.knows(op.Outcome) {
-			fail(RuleObey, "no reply to Decide has told it so. The stored decision is: %v", w.judge.record(w.id).decision)
+			stored := w.judge.record(w.id).decision
+			fail(RuleObey, "no reply to Decide has told it so. The stored decision is: %v", stored)
+		}
+		if !slices.ContainsFunc(w.participants, func(group int) bool { return !w.confirmed[group] }) {
+			fail(RuleEnds, "all participants have already replied to Finish, so it has nothing left to send")
 		}
 	default:
 		fail(RulePrepare, "it has no reason to send such an operation")
@@ -68,6 +73,9 @@ func (w *watched) Receive(group int, op txn.Op, reply txn.Reply) {
 	}
 	if op.Kind == txn.Decide {
 		w.decision = reply.Outcome
+	}
+	if op.Kind == txn.Finish {
+		w.confirmed[group] = true
 	}
 	w.Driver.Receive(group, op, reply)
 }
@@ -87,21 +95,20 @@ type watchdog struct {
 
 func (d *watchdog) Tick(send func(int, txn.Op)) {
 	j := d.judge
-	ticked := map[int]bool{}
 	for group := 1; group <= groups.Count; group++ {
 		for _, h := range j.holds[group] {
 			id := h.prepare.Txn
-			r := d.recoveries[id]
-			if r == nil && j.world.Now()-h.since >= int(j.timeout) {
+			if d.recoveries[id] == nil && j.world.Now()-h.since >= int(j.timeout) {
 				send(group, txn.Op{Kind: txn.Timeout, Txn: id})
-			} else if r != nil && !ticked[id] {
-				ticked[id] = true
-				r.Tick(func(group int, op txn.Op) {
-					r.checkSend(group, op)
-					send(group, op)
-				})
 			}
 		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(d.recoveries)) {
+		r := d.recoveries[id]
+		r.Tick(func(group int, op txn.Op) {
+			send(group, op)
+			r.checkSend(group, op)
+		})
 	}
 }
 
@@ -116,7 +123,7 @@ func (d *watchdog) Receive(group int, op txn.Op, reply txn.Reply) {
 		d.recoveries[op.Txn] = &watched{
 			Driver: j.solution.NewRecovery(op.Txn, slices.Clone(reply.Participants)),
 			judge:  j, role: "recovery", id: op.Txn, participants: reply.Participants,
-			yes: map[int]bool{}, mayCommit: true,
+			yes: map[int]bool{}, confirmed: map[int]bool{}, mayCommit: true,
 		}
 	}
 }
@@ -146,7 +153,10 @@ func (c *client) begin(r Request) {
 	}
 	w := &watchedCoordinator{client: c, request: r, began: j.world.Now(), replies: map[string]map[int]string{}}
 	t := txn.Transaction{ID: r.ID, Keys: slices.Clone(r.Keys), Compute: w.compute}
-	w.watched = watched{judge: j, role: "coordinator", id: r.ID, participants: r.Participants(), yes: map[int]bool{}}
+	w.watched = watched{
+		judge: j, role: "coordinator", id: r.ID, participants: r.Participants(),
+		yes: map[int]bool{}, confirmed: map[int]bool{},
+	}
 	w.coordinator = j.solution.NewCoordinator(t)
 	w.Driver = w.coordinator
 	c.coordinators = append(c.coordinators, w)
@@ -157,12 +167,9 @@ func (c *client) begin(r Request) {
 
 func (c *client) Tick(send func(int, txn.Op)) {
 	for _, w := range c.coordinators {
-		if w.isDone() {
-			continue
-		}
 		w.Tick(func(group int, op txn.Op) {
-			w.checkSend(group, op)
 			send(group, op)
+			w.checkSend(group, op)
 		})
 		w.checkOutcome()
 	}

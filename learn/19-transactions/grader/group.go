@@ -88,6 +88,8 @@ type check struct {
 	txn     *record
 	probing bool   // whether the replies come from the copy of the group
 	culprit string // the rule that op has broken if the state is wrong afterwards, or "" if the symptom tells
+
+	alsoLocked string // mentions the latest probe that the copy has prepared
 }
 
 // wrong reports a wrong reply to an operation, which is either op or a probe.
@@ -112,9 +114,10 @@ func (c *check) read(key string, reply txn.Reply) {
 	switch {
 	case reply.Status == txn.Locked && holder != 0:
 	case writes:
-		c.wrong(RuleReadLock, read, reply, "T%d has prepared a write of %s, and may already have committed", holder, key)
+		c.wrong(RuleReadLock, read, reply, "T%d has prepared a write of %s, and may already have committed",
+holder, key)
 	case reply.Status != txn.OK:
-		c.wrong(RuleRead, read, reply, "the correct status is OK, because no transaction may hold a write lock on %s", key)
+		c.wrong(RuleRead, read, reply, "%s must not be locked, so the correct status is OK", key)
 	case reply.Value != it.value:
 		c.wrong(RuleRead, read, reply, "the committed value is [%s]", it.value)
 	case known && earlier != it.writes:
@@ -166,7 +169,8 @@ func (c *check) checkYes(op txn.Op, reply txn.Reply) {
 			c.wrong(RuleValidate, op, reply, "T%d has read version %d of %s, which now has version %d",
 				op.Txn, op.Versions[key], key, it.version)
 		} else if holder != 0 && (writes || holderWrites) {
-			c.wrong(RuleLock, op, reply, "T%d has voted Yes, so it must hold a lock on %s until its Finish", holder, key)
+			c.wrong(RuleLock, op, reply, "T%d has voted Yes, so it must hold a lock on %s until its Finish",
+holder, key)
 		}
 	}
 }
@@ -189,7 +193,8 @@ func (c *check) decide(reply txn.Reply) {
 		c.log("group %d stores the decision: T%d is %v", c.group, c.op.Txn, c.op.Outcome)
 	}
 	if reply.Status != txn.OK || reply.Outcome != c.txn.decision {
-		c.wrong(RuleDecision, c.op, reply, "the reply must have the status OK and the first proposal, %v", c.txn.decision)
+		c.wrong(RuleDecision, c.op, reply, "the reply must have the status OK and the first proposal, %v",
+c.txn.decision)
 	}
 	c.culprit = RuleFinish
 }
@@ -248,8 +253,10 @@ func (c *check) probeLock(replica Group, key string, id int) {
 		reply := replica.Apply(probe.Clone())
 		if reply.Status == txn.Yes {
 			c.checkYes(probe, reply)
+			c.alsoLocked = fmt.Sprintf(". The grader had just sent \"%v\", which must lock only its own key", probe)
 		} else if holder == 0 {
-			c.wrong(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked", key)
+			c.wrong(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked%s",
+				key, c.alsoLocked)
 		}
 	}
 }

@@ -92,6 +92,9 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 	for _, story := range stories {
 		plans = append(plans, groups.Echoes(story)...)
 	}
+	// A participant must keep its promise, however long it waits and however many others want its keys.
+	pressure := slices.Repeat(slices.Concat(t2.timeouts, t3.reads, t3.prepares), 12)
+	plans = append(plans, groups.Script(0, slices.Concat(t2.reads, t3.reads, t2.prepares, pressure, t2.commit)...))
 	for seed := range uint64(seeds) {
 		plans = append(plans, randomScript(seed+1))
 	}

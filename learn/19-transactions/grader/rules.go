@@ -2,7 +2,7 @@ package grader
 
 // The rules for a group. They are numbered as on the page.
 const (
-	RuleRead        = "1. Read must return the committed value, with a version that changes only, and always, on a write."
+	RuleRead        = "1. Read must return the committed value, with a version that changes exactly when it is written."
 	RuleReadLock    = "2. Read must reply Locked while a prepared transaction is going to write the key."
 	RuleValidate    = "3. Prepare must vote No if any key that the transaction has read has changed since."
 	RuleLock        = "4. A Yes must lock the keys that the transaction reads, as well as those that it writes."
@@ -19,9 +19,9 @@ const (
 	RulePrepare = "11. Each participant must get its own part of one consistent execution of the transaction."
 	RuleVotes   = "12. Decide must go to the first participant, and may propose Committed only after every Yes."
 	RuleObey    = "13. Finish must carry the stored decision, which may differ from the sender's proposal."
-	RuleReport  = "14. The client may be told Committed only after that decision is durable, and must be told the truth."
+	RuleReport  = "14. The client may be told an outcome only when that outcome can no longer change."
 	RuleCommit  = "15. A transaction that meets no conflict and no fault must commit."
-	RuleEnds    = "16. Once the faults end, a running coordinator must report an outcome and release all its locks."
+	RuleEnds    = "16. Once the faults end, a coordinator must report an outcome, release its locks, and stop sending."
 	RuleRecover = "17. Once the faults end, recovery must release the locks of a coordinator that has crashed."
 
 	RuleSerializable = "18. The history of all transactions must be strictly serializable."

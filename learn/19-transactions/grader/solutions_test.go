@@ -53,6 +53,7 @@ var mistakes = map[bug]string{
 	"reports an abort after proposing a commit": RuleReport,
 	"always aborts":                             RuleCommit,
 	"retries after a No":                        RuleEnds,
+	"sends Finish forever":                      RuleEnds,
 	"leaves Finish to recovery":                 RuleEnds,
 	"sends Finish only once":                    RuleEnds,
 	"recovery does nothing":                     RuleRecover,
@@ -409,5 +410,8 @@ func (d *serialDriver) Receive(group int, op txn.Op, reply txn.Reply) {
 		d.outcomes[d.txn.ID] = reply.Outcome
 	case op.Kind == txn.Finish && d.finished < len(d.participants) && group == d.participants[d.finished]:
 		d.finished++
+		if d.bug == "sends Finish forever" {
+			d.finished %= len(d.participants)
+		}
 	}
 }
