@@ -79,7 +79,7 @@ func (j *Judge) checkProgress(next shards.Config) {
 			m.To, m.Number)
 	case next.Owners != moved:
 		j.world.Fail(RuleComplete, "After move %d, the owners must be %v, but they are %v.",
-m.Number, moved, next.Owners)
+			m.Number, moved, next.Owners)
 	case !next.Moving() && m.applied < shards.Drop:
 		j.world.Fail(RuleComplete, "Move %d was cleared before group %d had applied its Drop. If the mover crashes "+
 			"now, nobody will ever delete the old copy.", m.Number, m.From)

@@ -137,7 +137,7 @@ func (r Reply) String() string {
 	case r.Status == Dropped:
 		return "Dropped"
 	case r.Status != OK:
-		return "a reply without a valid Status"
+		return "(no valid Status)"
 	case len(r.Data.Values) > 0:
 		return "OK " + fmt.Sprint(r.Data.Values)[len("map"):]
 	case r.Value != "":

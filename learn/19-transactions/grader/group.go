@@ -115,9 +115,9 @@ func (c *check) read(key string, reply txn.Reply) {
 	case reply.Status == txn.Locked && holder != 0:
 	case writes:
 		c.wrong(RuleReadLock, read, reply, "T%d has prepared a write of %s, and may already have committed",
-holder, key)
+			holder, key)
 	case reply.Status != txn.OK:
-		c.wrong(RuleRead, read, reply, "%s must not be locked, so the correct status is OK", key)
+		c.wrong(RuleRead, read, reply, "no prepared transaction writes key %s, so the correct status is OK", key)
 	case reply.Value != it.value:
 		c.wrong(RuleRead, read, reply, "the committed value is [%s]", it.value)
 	case known && earlier != it.writes:
@@ -170,7 +170,7 @@ func (c *check) checkYes(op txn.Op, reply txn.Reply) {
 				op.Txn, op.Versions[key], key, it.version)
 		} else if holder != 0 && (writes || holderWrites) {
 			c.wrong(RuleLock, op, reply, "T%d has voted Yes, so it must hold a lock on %s until its Finish",
-holder, key)
+				holder, key)
 		}
 	}
 }
@@ -194,7 +194,7 @@ func (c *check) decide(reply txn.Reply) {
 	}
 	if reply.Status != txn.OK || reply.Outcome != c.txn.decision {
 		c.wrong(RuleDecision, c.op, reply, "the reply must have the status OK and the first proposal, %v",
-c.txn.decision)
+			c.txn.decision)
 	}
 	c.culprit = RuleFinish
 }

@@ -142,7 +142,7 @@ func (op Op) String() string {
 func (r Reply) String() string {
 	switch {
 	case r.Status < OK || r.Status > InDoubt:
-		return "a reply without a valid Status"
+		return "(no valid Status)"
 	case r.Outcome != Undecided:
 		return r.Outcome.String()
 	case r.Value != "" || r.Version != 0:
