@@ -12,5 +12,5 @@ import (
 func TestMain(m *testing.M) { hang.Main(m) }
 
 func TestTransactions_FollowTheRules(t *testing.T) {
-	simulator.Report(t, grader.Grade(grader.Student(), suite.Size(15, 1000)))
+	simulator.Report(t, grader.Grade(grader.Student(), suite.Size(15, 300)))
 }

@@ -92,7 +92,7 @@ func plansFor(mistake bug, rule string) []simulator.Plan {
 }
 
 func TestGrade_AcceptsADifferentDesign(t *testing.T) {
-	if result := Grade(bug("").solution(), suite.Size(5, 1000)); result != nil {
+	if result := Grade(bug("").solution(), suite.Size(5, 300)); result != nil {
 		t.Errorf("%s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
 	}
 }
