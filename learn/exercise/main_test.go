@@ -74,6 +74,8 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		14: "must send its state to exactly one other node",
 		16: "at most MaxApplied applied entries",
 		17: "peers must be all other members",
+		18: "must execute Get and Append",
+		19: "Read must return the committed value",
 	}
 	root := inCopy(t)
 	if err := sources.Track(root, "-test", "./learn/..."); err != nil {

@@ -157,6 +157,8 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 	inWholeFile := map[int]string{10: "oneLine", 11: "campaign", 12: "advanceCommit", 13: "Ready", 14: "Count"}
 	inWholeFile[16] = "Incoming"
 	inWholeFile[17] = "Advance"
+	inWholeFile[18] = "Result"
+	inWholeFile[19] = "Outcome"
 	for _, h := range hangs {
 		t.Run(fmt.Sprint(h.step, " ", h.name), func(t *testing.T) {
 			s, err := findStep(fmt.Sprint(h.step))

@@ -27,4 +27,6 @@ var Steps = []Step{
 	{14, "14-gossip", "gossip/replica.go", ""},
 	{16, "16-raft-snapshots", "snapshots/snapshots.go", ""},
 	{17, "17-membership", "membership/membership.go", ""},
+	{18, "18-shards", "shards/shards.go", ""},
+	{19, "19-transactions", "txn/txn.go", ""},
 }

@@ -1,0 +1,208 @@
+package groups
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+const (
+	// Count is the number of groups. They are the nodes 1 to Count, and the drivers follow.
+	Count = 3
+
+	// Period is the number of simulator ticks between two calls of a driver's Tick. On a reliable network, that
+	// is enough for an operation and its reply.
+	Period = 3
+)
+
+// Group is the state machine of a Raft group.
+type Group[Op, Reply any] interface {
+	// Apply executes the next operation of the log.
+	Apply(Op) Reply
+}
+
+// Driver is a process that gets something done by sending operations to groups.
+type Driver[Op, Reply any] interface {
+	// Tick is called regularly. It sends the operations for which the driver still needs a reply.
+	Tick(send func(group int, op Op))
+	// Receive delivers a group's reply to an operation that this driver sent at any earlier time.
+	Receive(group int, op Op, reply Reply)
+}
+
+// Message is an operation or a reply.
+type Message[T any] interface {
+	fmt.Stringer
+	// Clone returns a deeply equal copy that shares no memory with the original.
+	Clone() T
+}
+
+// Judge creates the nodes of a run, and checks the rules of their protocol.
+type Judge[Op, Reply any] interface {
+	Name(node int) string
+	NewGroup(group int) Group[Op, Reply]
+	NewDriver(node int) Driver[Op, Reply] // at the start of the run, and after each crash
+	// Applied is called after a group has applied an operation. The judge can find out more about the group's
+	// state by applying further operations to replica, a copy of the group that is discarded afterwards.
+	Applied(group int, op Op, reply Reply, replica Group[Op, Reply])
+	Request(node int, request any)
+	State(node int) simulator.State
+	// Idle reports whether all work is done, so that a run without further faults and requests can end early.
+	Idle() bool
+	Finish()
+}
+
+// Cluster is a [simulator.System] that consists of groups and drivers.
+type Cluster[Op Message[Op], Reply Message[Reply]] struct {
+	Judge[Op, Reply]
+	world   *simulator.World
+	logs    [Count + 1]log[Op, Reply]
+	drivers map[int]*process[Op, Reply] // by node
+	faults  []Fault                     // that are waiting for their message
+	copies  map[string]int              // how often each message has been sent; only for diagrams
+}
+
+// process is one life of a driver, from its start to its crash.
+type process[Op, Reply any] struct{ Driver[Op, Reply] }
+
+// call is an operation on its way to a group.
+type call[Op, Reply any] struct {
+	op     Op
+	sender *process[Op, Reply]
+	repetition
+}
+
+func (c call[Op, Reply]) String() string { return fmt.Sprint(c.op) }
+
+// response is a reply on its way back.
+type response[Op, Reply any] struct {
+	call  call[Op, Reply]
+	reply Reply
+	repetition
+}
+
+func (r response[Op, Reply]) String() string { return fmt.Sprintf("%v, for %v", r.reply, r.call) }
+
+// repetition is true for a message that has been sent so often that diagrams can leave it out.
+type repetition bool
+
+func (r repetition) Routine() bool { return bool(r) }
+
+// NewCluster returns the system for one run.
+func NewCluster[Op Message[Op], Reply Message[Reply]](w *simulator.World, judge Judge[Op, Reply]) *Cluster[Op, Reply] {
+	return &Cluster[Op, Reply]{
+		Judge: judge, world: w, drivers: map[int]*process[Op, Reply]{}, copies: map[string]int{},
+	}
+}
+
+// Start rebuilds a group from its log, or creates a driver that knows nothing.
+func (c *Cluster[Op, Reply]) Start(node int) {
+	if node > Count {
+		c.drivers[node] = &process[Op, Reply]{c.NewDriver(node)}
+		return
+	}
+	c.logs[node].spare = c.NewGroup(node)
+	c.logs[node].leader = c.replay(node)
+}
+
+// Tick lets a driver send its operations. It also ends a run in which nothing more can happen.
+func (c *Cluster[Op, Reply]) Tick(node int) {
+	if node == 1 && c.world.Calm() > 0 && c.world.InFlight() == 0 && c.Idle() {
+		c.world.Note("all work is done, so the run ends")
+		c.Finish()
+		c.world.Stop()
+	}
+	if node <= Count || c.world.Now()%Period != 0 {
+		return
+	}
+	type outgoing struct {
+		group int
+		call[Op, Reply]
+	}
+	var outbox []outgoing
+	sender := c.drivers[node]
+	returned := false
+	sender.Tick(func(group int, op Op) {
+		if returned || group < 1 || group > Count {
+			c.world.Fail(RuleAddress, "%s sent \"%v\" to group %d.", c.Name(node), op, group)
+			return
+		}
+		repeated := c.repeats(node, group, op)
+		isSame := func(other outgoing) bool { return other.String() == op.String() }
+		if c.world.Tracing() && !bool(repeated) && !slices.ContainsFunc(outbox, isSame) {
+			c.world.Note("sends %v", op)
+		}
+		outbox = append(outbox, outgoing{group, call[Op, Reply]{op.Clone(), sender, repeated}})
+	})
+	returned = true
+	// A driver that iterates over a map sends in a random order. Sorting keeps such a run repeatable.
+	slices.SortStableFunc(outbox, func(a, b outgoing) int {
+		if a.group != b.group {
+			return a.group - b.group
+		}
+		return strings.Compare(a.String(), b.String())
+	})
+	for _, message := range outbox {
+		c.send(node, message.group, message.call)
+	}
+}
+
+// Order puts the drivers to the left of the groups, where their arrows do not cover the states of the groups.
+func (c *Cluster[Op, Reply]) Order() (nodes []int) {
+	for i := range c.world.Nodes() {
+		nodes = append(nodes, 1+(Count+i)%c.world.Nodes())
+	}
+	return nodes
+}
+
+// Receive delivers an operation to a group, or a reply to a driver.
+func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
+	switch m := message.(type) {
+	case call[Op, Reply]:
+		reply := c.commit(to, m.op)
+		repeated := c.repeats(to, from, m.op, reply) && m.repetition
+		if !repeated {
+			c.world.Note("replies %v", reply)
+		}
+		c.inspect(to)
+		c.send(to, from, response[Op, Reply]{m, reply, repeated})
+	case response[Op, Reply]:
+		if m.call.sender != c.drivers[to] {
+			c.world.Note("discarded, because its receiver has crashed since")
+			return
+		}
+		m.call.sender.Receive(from, m.call.op.Clone(), m.reply.Clone())
+	}
+}
+
+// Request arms a [Fault]. Any other request goes to the judge.
+func (c *Cluster[Op, Reply]) Request(node int, request any) {
+	if fault, ok := request.(Fault); ok {
+		c.faults = append(c.faults, fault)
+		return
+	}
+	c.Judge.Request(node, request)
+}
+
+// State describes a node, if the run is being recorded.
+func (c *Cluster[Op, Reply]) State(node int) simulator.State {
+	if !c.world.Tracing() {
+		return simulator.State{}
+	}
+	return c.Judge.State(node)
+}
+
+// repeats counts a message, and reports whether it has been sent so often that it is no longer of interest.
+func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) repetition {
+	if !c.world.Tracing() {
+		return false
+	}
+	isCalm := c.world.Calm() > 0
+	key := fmt.Sprint(isCalm, from, to, content)
+	c.copies[key]++
+	if isCalm {
+		return c.copies[key] > 2
+	}
+	return c.copies[key] > 4 // While messages are being lost, a retry may be the one that matters.
+}
