@@ -51,6 +51,24 @@ func (w *watchedClient) enqueue(r ClientRequest) {
 	}
 }
 
+// checkDeadline fails if the client is still waiting, although the owner of its shard is available.
+func (w *watchedClient) checkDeadline() {
+	if len(w.queue) == 0 {
+		return
+	}
+	j := w.judge
+	r := w.queue[0]
+	switch shard := shards.ShardOf(r.Key); {
+	case !j.config.Moving():
+		j.world.Fail(RuleProgress, "%s is still waiting for \"%v\", although group %d now owns the shard and is "+
+			"reachable. Does the client look up the owner again when it gets no reply at all?",
+			j.Name(w.node), r, j.config.Owners[shard])
+	case j.config.Move.Shard != shard:
+		j.world.Fail(RuleOthers, "%s is still waiting for \"%v\", although only shard %d is moving.",
+			j.Name(w.node), r, j.config.Move.Shard)
+	}
+}
+
 func (w *watchedClient) begin() {
 	r := w.queue[0]
 	w.before = w.judge.values[r.Key]

@@ -143,7 +143,8 @@ func (c *check) moveOp(reply shards.Reply) {
 
 	if op.Kind == shards.Freeze && m.applied == shards.Drop {
 		if c.server[op.Shard] == c.group {
-			c.probeServed(op.Shard) // Freezing the shard again would be worse than a wrong reply.
+			// Freezing the shard again would be worse than a wrong reply.
+			c.probeValues(RuleServe, op.Shard, "would reply")
 		}
 		c.expect(RuleDelete, reply, shards.Reply{Status: shards.Dropped})
 		return
@@ -186,20 +187,46 @@ func (c *check) fail(rule string, shard int, format string, args ...any) {
 	c.world.Fail(rule, "%s \"%v\", group %d %s.", after, c.op, c.group, fmt.Sprintf(format, args...))
 }
 
-// probeServed tests the values and the sessions of a shard that the group must serve.
+// probeServed tests the values and the sessions of a shard that the group must serve. It changes them, so it
+// can be called only once for each shard of a replica.
 func (c *check) probeServed(shard int) {
+	const gap = 100 // keeps new sequence numbers away from those of the scripts
 	c.probeValues(RuleServe, shard, "would reply")
-	for _, e := range c.executed {
-		if shards.ShardOf(e.op.Key) != shard {
-			continue
-		}
-		reply := c.replica.Apply(e.op)
-		if e.op.Seq == c.lastSeq[e.op.Client] && (reply.Status != shards.OK || reply.Value != e.value) {
-			c.fail(RuleOnce, shard, "would reply \"%v\" to a retry of \"%v\". The original reply was \"OK %s\"",
-				reply, e.op, e.value)
-		}
+	executed := slices.DeleteFunc(slices.Clone(c.executed), func(e execution) bool {
+		return shards.ShardOf(e.op.Key) != shard
+	})
+	// Nobody is waiting for the reply to an older Append.
+	latest := slices.DeleteFunc(slices.Clone(executed), func(e execution) bool {
+		return e.op.Seq != c.lastSeq[e.op.Client]
+	})
+	for _, e := range latest {
+		c.probeRetry(e, "")
+	}
+	for _, e := range executed {
+		c.replica.Apply(e.op)
 	}
 	c.probeValues(RuleOnce, shard, "would execute a late copy of an earlier Append again, and then reply")
+	for _, e := range latest {
+		c.probeRetry(e, " that follows late copies of older Appends")
+		c.replica.Apply(shards.Op{Kind: shards.Get, Key: e.op.Key, Client: e.op.Client, Seq: e.op.Seq + gap})
+		c.probeRetry(e, " that follows a Get from the same client")
+	}
+	for _, e := range latest {
+		next := shards.Op{Kind: shards.Append, Key: e.op.Key, Value: "<0>", Client: e.op.Client, Seq: e.op.Seq + gap}
+		if reply := c.replica.Apply(next); reply.Status != shards.OK || !strings.HasSuffix(reply.Value, next.Value) {
+			c.fail(RuleOnce, shard, "would reply \"%v\" to the new operation \"%v\" instead of executing it. "+
+				"Sequence numbers may have gaps, and an earlier Get with the same number must not change the session",
+				reply, next)
+		}
+	}
+}
+
+// probeRetry tests that a client's latest Append still gets its original reply.
+func (c *check) probeRetry(e execution, circumstances string) {
+	if reply := c.replica.Apply(e.op); reply.Status != shards.OK || reply.Value != e.value {
+		c.fail(RuleOnce, shards.ShardOf(e.op.Key), "would reply \"%v\" to a retry of \"%v\"%s. The original reply "+
+			"was \"OK %s\"", reply, e.op, circumstances, e.value)
+	}
 }
 
 func (c *check) probeValues(rule string, shard int, verb string) {

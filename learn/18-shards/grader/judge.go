@@ -155,10 +155,7 @@ func (j *Judge) Request(node int, request any) {
 	case ClientRequest:
 		j.clients[node].enqueue(r)
 	case deadline:
-		if c := j.clients[node]; len(c.queue) > 0 {
-			j.world.Fail(RuleOthers, "%s is still waiting for \"%v\", although only shard %d is moving.",
-				j.Name(node), c.queue[0], j.config.Move.Shard)
-		}
+		j.clients[node].checkDeadline()
 	}
 }
 
@@ -183,7 +180,7 @@ func (j *Judge) State(node int) simulator.State {
 	}
 	state := simulator.State{Text: "serves [" + strings.Join(served, " ") + "]", Detail: strings.Join(values, " ")}
 	if j.isFrozen(node, j.latest.Shard) {
-		state.Text += fmt.Sprintf(", %d frozen", j.latest.Shard)
+		state.Text += fmt.Sprintf(", shard %d frozen", j.latest.Shard)
 	}
 	return state
 }

@@ -34,18 +34,18 @@ func (r register) CompareAndSwap(number int, next shards.Config) bool {
 		return false
 	}
 	next.Number = number + 1
-	if j.config.Moving() {
-		j.checkProgress(next)
-	} else {
-		j.checkRecord(next)
-	}
-	j.config = next
 	if m := next.Move; next.Moving() {
 		j.report("configuration %d: owners %v, moving shard %d from group %d to %d",
 			next.Number, next.Owners, m.Shard, m.From, m.To)
 	} else {
 		j.report("configuration %d: owners %v", next.Number, next.Owners)
 	}
+	if j.config.Moving() {
+		j.checkProgress(next)
+	} else {
+		j.checkRecord(next)
+	}
+	j.config = next
 	return true
 }
 
@@ -75,7 +75,8 @@ func (j *Judge) checkProgress(next shards.Config) {
 		j.world.Fail(RuleRecord, "The unfinished move %+v was replaced by %+v.", m.Move, next.Move)
 	case next.Moving() && next.Owners == j.config.Owners:
 	case m.applied < shards.Install:
-		j.world.Fail(RuleComplete, "The configuration changed before group %d had applied the Install of move %d.",
+		j.world.Fail(RuleComplete, "The configuration changed before group %d had applied the Install of move %d. "+
+			"Has the mover acted too early, or mistaken the end of an earlier move for the end of this one?",
 			m.To, m.Number)
 	case next.Owners != moved:
 		j.world.Fail(RuleComplete, "After move %d, the owners must be %v, but they are %v.",

@@ -103,8 +103,24 @@ func moverPlans(seeds int) []simulator.Plan {
 		[]simulator.Plan{alone},
 		groups.Sweep(alone, 18, 24, allEffects...),
 		groups.Sweep(together, 14, 24, groups.Crash, groups.Delay),
+		overtakingPlans(),
 		randomPlans(seeds, func(random *rand.Rand, _ int) simulator.Event { return randomMove(random) }),
 	)
+}
+
+// overtakingPlans let one mover complete a move and start the next one, just before the other mover receives a late
+// reply. That mover has had no Tick in between, so it still believes in the first move.
+func overtakingPlans() (plans []simulator.Plan) {
+	for _, next := range []MoveRequest{{0, 1}, {1, 2}} {
+		for message := 1; message <= 12; message++ {
+			plans = append(plans, simulator.Plan{Nodes: Mover2, Ticks: 20, Calm: calm, Events: []simulator.Event{
+				groups.At(1, 1, groups.Fault{Message: message, Effect: groups.Delay, Ticks: groups.Period - 1}),
+				groups.At(2, Mover1, MoveRequest{0, 2}),
+				groups.At(4*groups.Period, Mover2, next),
+			}})
+		}
+	}
+	return plans
 }
 
 func clientPlans(seeds int) []simulator.Plan {
@@ -132,8 +148,17 @@ func clientPlans(seeds int) []simulator.Plan {
 		groups.At(2, Mover1, MoveRequest{0, 2}),
 		groups.At(50, Ana, ClientRequest{"a", text(2)}),
 	}}
+	// Ana is isolated during a move. Then the old owner goes down, so she never receives a WrongGroup from it.
+	silent := simulator.Plan{Nodes: Ana, Ticks: 110, Calm: calm, Fixed: true, Events: []simulator.Event{
+		{At: 1, Kind: simulator.Cut, Nodes: []int{Ana}},
+		groups.At(1, Ana, ClientRequest{"a", text(1)}),
+		groups.At(2, Mover1, MoveRequest{0, 2}),
+		{At: 60, Kind: simulator.Crash, Nodes: []int{1}},
+		{At: 61, Kind: simulator.Heal},
+		groups.At(109, Ana, deadline{}),
+	}}
 	return slices.Concat(
-		[]simulator.Plan{busy, stuck, idle},
+		[]simulator.Plan{busy, stuck, idle, silent},
 		groups.Sweep(busy, 24, 18, allEffects...),
 		randomPlans(seeds, func(random *rand.Rand, number int) simulator.Event {
 			if random.IntN(3) == 0 {

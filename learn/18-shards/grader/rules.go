@@ -27,5 +27,5 @@ const (
 const (
 	RuleRetry        = "16. Retries must be identical, and each new Append needs a higher sequence number."
 	RuleLinearizable = "17. The results of the clients must be linearizable."
-	RuleProgress     = "18. Once the faults end, every request must finish."
+	RuleProgress     = "18. A request must finish once the owner of its shard is reachable."
 )

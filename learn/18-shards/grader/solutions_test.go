@@ -28,6 +28,8 @@ var mistakes = map[bug]string{
 	"has no sessions":                      RuleOnce,
 	"recognizes only the latest Append":    RuleOnce,
 	"replies to a retry with a new value":  RuleOnce,
+	"records a Get in the session":         RuleOnce,
+	"lets a Get advance the session":       RuleOnce,
 	"caches WrongGroup":                    RuleRejected,
 	"copies before freezing":               RuleFreeze,
 	"reads a frozen shard":                 RuleFreeze,
@@ -50,6 +52,7 @@ var mistakes = map[bug]string{
 	"remembers data across a crash":        RuleInstall,
 	"drops without waiting for Install":    RuleDrop,
 	"publishes the owner first":            RuleComplete,
+	"completes any move of the same shard": RuleComplete,
 	"never drops":                          RuleComplete,
 	"finishes only its own moves":          RuleSucceed,
 	"does not understand Dropped":          RuleSucceed,
@@ -58,6 +61,7 @@ var mistakes = map[bug]string{
 	"reuses a sequence number":             RuleRetry,
 	"takes WrongGroup for a result":        RuleLinearizable,
 	"accepts a late reply":                 RuleLinearizable,
+	"reloads only after WrongGroup":        RuleProgress,
 	"client never retries":                 RuleProgress,
 	"never reloads the configuration":      RuleProgress,
 }
@@ -284,6 +288,13 @@ func (g *flatGroup) serve(op shards.Op) shards.Reply {
 		}
 		g.values[op.Key] += op.Value
 		g.sessions[id] = shards.Session{Seq: op.Seq, Value: g.values[op.Key]}
+	} else if id := [2]int{shard, op.Client}; op.Seq > g.sessions[id].Seq {
+		switch g.bug {
+		case "records a Get in the session":
+			g.sessions[id] = shards.Session{Seq: op.Seq, Value: g.values[op.Key]}
+		case "lets a Get advance the session":
+			g.sessions[id] = shards.Session{Seq: op.Seq, Value: g.sessions[id].Value}
+		}
 	}
 	return shards.Reply{Status: shards.OK, Value: g.values[op.Key]}
 }
@@ -364,6 +375,13 @@ func (m *eagerMover) slot(move, shard int) int {
 
 func (m *eagerMover) Receive(_ int, op shards.Op, reply shards.Reply) {
 	switch {
+	case m.bug == "completes any move of the same shard" && m.last == [2]int{op.Move, int(shards.Drop)} &&
+		op.Kind == shards.Drop:
+		if config := m.register.Load(); config.Moving() && config.Move.Shard == op.Shard {
+			config.Owners[op.Shard] = config.Move.To
+			config.Move = shards.Move{}
+			m.register.CompareAndSwap(config.Number, config)
+		}
 	case reply.Status == shards.Dropped:
 		if m.bug != "does not understand Dropped" {
 			m.done[[2]int{op.Move, int(shards.Drop)}] = true
@@ -403,7 +421,7 @@ func (c *cachingClient) Tick(send func(int, shards.Op)) {
 	if c.ticks%3 != 1 || (isRetry && c.bug == "client never retries") {
 		return
 	}
-	if isRetry && c.bug != "never reloads the configuration" {
+	if isRetry && c.bug != "never reloads the configuration" && c.bug != "reloads only after WrongGroup" {
 		c.config = c.register.Load()
 	}
 	if isRetry && c.bug == "retries with a new sequence number" {
@@ -416,6 +434,9 @@ func (c *cachingClient) Tick(send func(int, shards.Op)) {
 }
 
 func (c *cachingClient) Receive(_ int, op shards.Op, reply shards.Reply) {
+	if reply.Status == shards.WrongGroup && c.bug == "reloads only after WrongGroup" {
+		c.config = c.register.Load()
+	}
 	current := op.Seq == c.op.Seq || (c.bug == "accepts a late reply" && op.Kind == c.op.Kind && op.Key == c.op.Key)
 	if current && (reply.Status == shards.OK || c.bug == "takes WrongGroup for a result") {
 		c.reply = &reply

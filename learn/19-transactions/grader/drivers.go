@@ -30,6 +30,17 @@ func (w *watched) knows(outcome txn.Outcome) bool {
 	return outcome == w.decision || (outcome == txn.Aborted && !w.mayCommit)
 }
 
+// knowledge explains why the driver cannot be sure of the outcome that it has acted on.
+func (w *watched) knowledge() string {
+	switch stored := w.judge.record(w.id).decision; {
+	case w.decision != txn.Undecided:
+		return "the reply to its Decide said " + w.decision.String()
+	case stored != txn.Undecided:
+		return "it has not received a reply to Decide. The stored decision is " + stored.String()
+	}
+	return "no decision has been stored yet"
+}
+
 func (w *watched) checkSend(group int, op txn.Op) {
 	fail := func(rule, reason string, args ...any) {
 		w.judge.fail(rule, "The %s of T%d sent \"%v\" to group %d, but "+reason+".",
@@ -56,8 +67,7 @@ func (w *watched) checkSend(group int, op txn.Op) {
 	case op.Kind == txn.Decide:
 	case op.Kind == txn.Finish:
 		if !hasOutcome || !w.knows(op.Outcome) {
-			stored := w.judge.record(w.id).decision
-			fail(RuleObey, "no reply to Decide has told it so. The stored decision is: %v", stored)
+			fail(RuleObey, "%s", w.knowledge())
 		}
 		if !slices.ContainsFunc(w.participants, func(group int) bool { return !w.confirmed[group] }) {
 			fail(RuleEnds, "all participants have already replied to Finish, so it has nothing left to send")
@@ -281,8 +291,7 @@ func (w *watchedCoordinator) checkOutcome() {
 	case w.reported != txn.Undecided:
 		j.fail(RuleReport, "The outcome of T%d changed from %v to %v.", w.id, w.reported, outcome)
 	case !w.knows(outcome):
-		j.fail(RuleReport, "The coordinator reported that T%d is %v, but no reply to Decide has told it so. The "+
-			"stored decision is: %v.", w.id, outcome, j.record(w.id).decision)
+		j.fail(RuleReport, "The coordinator reported that T%d is %v, but %s.", w.id, outcome, w.knowledge())
 	case outcome == txn.Aborted && w.request.mustCommit:
 		j.fail(RuleCommit, "T%d was aborted, although it ran alone on a perfect network.", w.id)
 	}

@@ -21,7 +21,7 @@ func (j *Judge) applyScripted(group int, op txn.Op) {
 			read, ok := r.reads[key]
 			possible = possible && ok
 			op.Versions[key] = read.Version
-			if _, written := op.Writes[key]; written {
+			if op.Writes[key] == extendedList {
 				op.Writes[key] = appendID(read.Value, op.Txn)
 			}
 		}
@@ -122,7 +122,8 @@ func (c *check) read(key string, reply txn.Reply) {
 		c.wrong(RuleRead, read, reply, "the committed value is [%s]", it.value)
 	case known && earlier != it.writes:
 		c.culprit = ""
-		c.wrong(RuleRead, read, reply, "%s had the same version before its latest write", key)
+		c.wrong(RuleRead, read, reply, "%s already had that version before its latest write. Every write needs a "+
+			"new version, whatever its value is", key)
 	case !known && len(it.versions) > it.writes:
 		if c.culprit != RuleFinishOnce {
 			c.culprit = ""
@@ -253,7 +254,8 @@ func (c *check) probeLock(replica Group, key string, id int) {
 		reply := replica.Apply(probe.Clone())
 		if reply.Status == txn.Yes {
 			c.checkYes(probe, reply)
-			c.alsoLocked = fmt.Sprintf(". The grader had just sent \"%v\", which must lock only its own key", probe)
+			c.alsoLocked = fmt.Sprintf(". Either a lock was left behind, or the grader's previous question, \"%v\", "+
+				"has locked more than its own key", probe)
 		} else if holder == 0 {
 			c.wrong(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked%s",
 				key, c.alsoLocked)

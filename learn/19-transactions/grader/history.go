@@ -15,6 +15,9 @@ import (
 // strings is a key. Because every value lists its writers, it shows the order in which they committed.
 func listRequest(id int, written, read string) Request {
 	compute := func(values map[string]string) map[string]string {
+		if written == "" {
+			return nil
+		}
 		writes := map[string]string{}
 		for key := range strings.SplitSeq(written, "") {
 			writes[key] = appendID(values[key], id)
@@ -32,6 +35,16 @@ func listRequest(id int, written, read string) Request {
 		Transaction: txn.Transaction{ID: id, Keys: strings.Split(written+read, ""), Compute: compute},
 		Text:        fmt.Sprintf("T%d: %s", id, strings.Join(parts, ", and ")),
 		onLists:     true,
+	}
+}
+
+// setRequest returns a transaction that overwrites a key. Unlike a list, such a value can be empty, or can be one
+// that the key has had before.
+func setRequest(id int, key, value string) Request {
+	compute := func(map[string]string) map[string]string { return map[string]string{key: value} }
+	return Request{
+		Transaction: txn.Transaction{ID: id, Keys: []string{key}, Compute: compute},
+		Text:        fmt.Sprintf("T%d: set %s to %q", id, key, value),
 	}
 }
 

@@ -25,6 +25,9 @@ type script struct {
 	commit, abort             []simulator.Event // Decide, followed by each Finish
 }
 
+// extendedList stands for a value that is not known in advance: the list that was read, plus the transaction's ID.
+const extendedList = "+"
+
 func newScript(r Request) (s script) {
 	for _, key := range r.Keys {
 		s.reads = append(s.reads, groups.At(0, txn.GroupOf(key), txn.Op{Kind: txn.Read, Txn: r.ID, Key: key}))
@@ -41,8 +44,11 @@ func newScript(r Request) (s script) {
 				continue
 			}
 			op.Versions[key] = 0
-			if _, written := writes[key]; written {
-				op.Writes[key] = ""
+			if value, written := writes[key]; written {
+				if r.onLists {
+					value = extendedList
+				}
+				op.Writes[key] = value
 			}
 		}
 		s.prepares = append(s.prepares, groups.At(0, group, op))
@@ -92,6 +98,13 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 	for _, story := range stories {
 		plans = append(plans, groups.Echoes(story)...)
 	}
+	// A write counts even if its value is an earlier one, the current one, or empty.
+	var overwrites []simulator.Event
+	for i, value := range []string{"x", "y", "x", "x", "", "x"} {
+		s := newScript(setRequest(i+1, "a", value))
+		overwrites = slices.Concat(overwrites, s.reads, s.prepares, s.commit)
+	}
+	plans = append(plans, groups.Script(0, overwrites...))
 	// A participant must keep its promise, however long it waits and however many others want its keys.
 	pressure := slices.Repeat(slices.Concat(t2.timeouts, t3.reads, t3.prepares), 12)
 	plans = append(plans, groups.Script(0, slices.Concat(t2.reads, t3.reads, t2.prepares, pressure, t2.commit)...))
@@ -138,11 +151,18 @@ func randomRequest(random *rand.Rand, id int) Request {
 
 // coordinatorPlans have no recovery, so each coordinator must clean up after itself.
 func coordinatorPlans(seeds int) (plans []simulator.Plan) {
-	for _, shape := range [][2]string{{"a", ""}, {"ab", ""}, {"", "cb"}, {"dc", "ba"}} {
+	pairs := [][2]Request{
+		{listRequest(1, "a", ""), listRequest(2, "a", "")},
+		{listRequest(1, "ab", ""), listRequest(2, "ab", "")},
+		{listRequest(1, "", "cb"), listRequest(2, "", "cb")},
+		{listRequest(1, "dc", "ba"), listRequest(2, "dc", "ba")},
+		{setRequest(1, "a", "x"), setRequest(2, "a", "")},
+	}
+	for _, pair := range pairs {
 		// The second transaction finds values and versions that are not zero.
 		plan := simulator.Plan{Nodes: Ana, Ticks: calm, Calm: calm, Fixed: true}
 		for i, tick := range []int{1, calm} {
-			r := listRequest(i+1, shape[0], shape[1])
+			r := pair[i]
 			r.mustCommit = true
 			plan.Events = append(plan.Events, groups.At(tick, Ana, r))
 		}

@@ -9,7 +9,7 @@ const (
 	RuleVote        = "5. Prepare must vote immediately: Yes unless there is a conflict, and a No must lock nothing."
 	RuleLatePrepare = "6. A Prepare that arrives after Finish must lock nothing, and must vote No after an abort."
 	RuleDecision    = "7. The first decision is final."
-	RuleFinish      = "8. Finish must release the locks, and only Finish with Committed may apply the writes."
+	RuleFinish      = "8. Finish must release the locks, and apply the writes if and only if it says Committed."
 	RuleFinishOnce  = "9. Finish must change nothing if its transaction is not prepared at the group."
 	RuleTimeout     = "10. A participant that has voted Yes must not give up on a timeout, but must reply InDoubt."
 )

@@ -2,6 +2,7 @@ package grader
 
 import (
 	"cmp"
+	"hash/crc32"
 	"os"
 	"regexp"
 	"slices"
@@ -21,6 +22,10 @@ var mistakes = map[bug]string{
 	"takes versions from a clock":               RuleRead,
 	"empties the map of Prepare":                groups.RuleSharing,
 	"never changes a version":                   RuleRead,
+	"derives the version from the value":        RuleRead,
+	"keeps the version of an unchanged value":   RuleRead,
+	"deletes the version of an empty value":     RuleRead,
+	"reads past the lock of an empty write":     RuleReadLock,
 	"reads past a lock":                         RuleReadLock,
 	"validates nothing":                         RuleValidate,
 	"validates only writes":                     RuleValidate,
@@ -37,10 +42,12 @@ var mistakes = map[bug]string{
 	"applies the writes of an abort":            RuleFinish,
 	"keeps the locks after an abort":            RuleFinish,
 	"releases the locks of others":              RuleFinish,
+	"skips an empty write":                      RuleFinish,
 	"applies Finish twice":                      RuleFinishOnce,
 	"aborts on a timeout":                       RuleTimeout,
 	"does not send its read versions":           RulePrepare,
 	"lets a late Read replace a value":          RulePrepare,
+	"does not send an empty write":              RulePrepare,
 	"commits with a majority":                   RuleVotes,
 	"counts a Yes twice":                        RuleVotes,
 	"decides at the last participant":           RuleVotes,
@@ -53,6 +60,7 @@ var mistakes = map[bug]string{
 	"reports an abort after proposing a commit": RuleReport,
 	"always aborts":                             RuleCommit,
 	"retries after a No":                        RuleEnds,
+	"takes nil writes for unfinished reads":     RuleEnds,
 	"sends Finish forever":                      RuleEnds,
 	"leaves Finish to recovery":                 RuleEnds,
 	"sends Finish only once":                    RuleEnds,
@@ -206,7 +214,10 @@ type sharingGroup struct {
 func (g *sharingGroup) conflicts(key string, writing bool) bool {
 	for _, op := range g.pending {
 		_, reads := op.Versions[key]
-		_, writes := op.Writes[key]
+		value, writes := op.Writes[key]
+		if value == "" && g.bug == "reads past the lock of an empty write" {
+			writes = false
+		}
 		if writes || (reads && writing && g.bug != "locks only writes") || (writing && g.bug == "locks the whole group") {
 			return true
 		}
@@ -282,11 +293,16 @@ func (g *sharingGroup) finish(op txn.Op) {
 	for key, value := range prepare.Writes {
 		*g.clock++
 		version := op.Txn
-		switch g.bug {
-		case "never changes a version":
+		switch {
+		case g.bug == "never changes a version", g.bug == "deletes the version of an empty value" && value == "":
 			version = 0
-		case "takes versions from a clock":
+		case g.bug == "takes versions from a clock":
 			version = *g.clock
+		case g.bug == "derives the version from the value":
+			version = int(crc32.ChecksumIEEE([]byte(value)))
+		case g.bug == "keeps the version of an unchanged value" && value == g.data[key].Value,
+			g.bug == "skips an empty write" && value == "":
+			continue
 		}
 		if !aborts || g.bug == "applies the writes of an abort" {
 			g.data[key] = txn.Reply{Value: value, Version: version}
@@ -333,7 +349,8 @@ func (d *serialDriver) Outcome() txn.Outcome {
 
 func (d *serialDriver) Tick(send func(int, txn.Op)) {
 	d.ticks++
-	givesUp := (d.ticks > 20 && d.bug != "retries after a No") || d.bug == "always aborts"
+	isPatient := d.bug == "retries after a No" || d.bug == "takes nil writes for unfinished reads"
+	givesUp := (d.ticks > 20 && !isPatient) || d.bug == "always aborts"
 	if givesUp && d.proposal == txn.Undecided {
 		d.outcome = txn.Aborted
 	}
@@ -366,6 +383,7 @@ func (d *serialDriver) Tick(send func(int, txn.Op)) {
 		op.Kind = txn.Read
 		op.Key = d.txn.Keys[len(d.reads)]
 		send(txn.GroupOf(op.Key), op)
+	case d.bug == "takes nil writes for unfinished reads" && d.prepare(d.participants[0]).Writes == nil:
 	default:
 		send(d.participants[d.voted], d.prepare(d.participants[d.voted]))
 	}
@@ -381,7 +399,10 @@ func (d *serialDriver) prepare(group int) txn.Op {
 		Versions: map[string]int{}, Writes: d.txn.Compute(values),
 	}
 	for key, read := range d.reads {
-		_, written := op.Writes[key]
+		value, written := op.Writes[key]
+		if value == "" && d.bug == "does not send an empty write" {
+			delete(op.Writes, key)
+		}
 		if txn.GroupOf(key) != group {
 			delete(op.Writes, key)
 		} else if written || d.bug != "does not send its read versions" {

@@ -17,7 +17,8 @@ type Transaction struct {
 	Keys []string // the keys to read: at least one, and all different
 
 	// Compute takes the values of all Keys, and returns the new values of those that the transaction writes.
-	// It may write any subset of Keys, including none, but no other key. It has no side effects.
+	// It may write any subset of Keys, but no other key. If it writes none, the result may be nil. A new value may
+	// be "", which is a write like any other. Compute has no side effects.
 	Compute func(values map[string]string) (writes map[string]string)
 }
 
