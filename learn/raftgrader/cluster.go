@@ -82,7 +82,7 @@ type (
 		from int
 	}
 	// emptyAppend delivers an Append that any leader may send, although the student's leader may never do so.
-	emptyAppend struct{ from int }
+	emptyAppend struct{ from, prevIndex int }
 	// distraction delivers a message that is no reason to restart a timer.
 	distraction struct {
 		kind       raft.Kind
@@ -224,7 +224,7 @@ func (c *cluster) observe(n *node, in raft.Message, step func()) {
 		return
 	}
 	if c.parts.Membership != nil {
-		c.checkMembership(n)
+		c.checkMembership(n, in)
 	}
 	c.checkElection(n, in)
 	if c.parts.Replication != nil {
@@ -316,6 +316,8 @@ func (c *cluster) Request(id int, request any) {
 	case emptyAppend:
 		if leader := c.nodes[request.from]; leader.Role == raft.Leader {
 			m := raft.Message{Kind: raft.Append, From: leader.ID, To: id, Term: leader.Term, Commit: leader.Commit}
+			m.PrevIndex = min(request.prevIndex, leader.LastIndex())
+			m.PrevTerm = leader.Log[m.PrevIndex].Term
 			c.Note("%v", m)
 			c.Receive(leader.ID, id, envelope{m, c.steps})
 		}
@@ -329,6 +331,8 @@ func (c *cluster) Request(id int, request any) {
 		c.Receive(m.From, id, envelope{m, c.steps})
 	case oneTick:
 		c.tick(n)
+	case probe:
+		c.sendProbe(n, request.to)
 	case delayed:
 		c.deliverDelayed(n, request)
 	case change:

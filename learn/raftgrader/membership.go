@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
@@ -120,8 +121,13 @@ func (c *cluster) checkQuorum(n *node, damage string) {
 			rule = c.ruleForConfiguration(n, n.LastIndex(), other)
 		}
 	}
+	var shares []string
+	for _, voters := range electorates(config) {
+		shares = append(shares, fmt.Sprintf("%d of the %d voters %v", (voters&supporters).Len(), voters.Len(), voters))
+	}
 	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum "+
-		"returns %t.%s", damage, n.ID, config, supporters, !decides(config, supporters), hint)
+		"returns %t, although they include %s.%s",
+		damage, n.ID, config, supporters, !decides(config, supporters), strings.Join(shares, " and "), hint)
 }
 
 // ruleForConfiguration returns the rule that best explains why a node uses the wrong configuration at an index.
@@ -172,12 +178,12 @@ func (c *cluster) checkConfiguration(n *node) {
 }
 
 // checkMembership checks one step against the rules of step 17.
-func (c *cluster) checkMembership(n *node) {
+func (c *cluster) checkMembership(n *node, in raft.Message) {
 	kept := commonPrefix(n.seen.Log, n.Log)
 	if n.seen.Role == raft.Leader && n.Term == n.seen.Term {
 		for index := kept; index < len(n.Log); index++ {
 			if n.Log[index].Command.Config != (raft.Configuration{}) {
-				c.checkTransition(n, index)
+				c.checkTransition(n, index, in)
 			}
 		}
 	}
@@ -210,7 +216,7 @@ func (c *cluster) noteLearner(n *node, m raft.Message) {
 }
 
 // checkTransition checks a configuration that a leader has just appended at the given index.
-func (c *cluster) checkTransition(n *node, index int) {
+func (c *cluster) checkTransition(n *node, index int, in raft.Message) {
 	from, fromIndex := c.lastConfiguration(n.Log[:index])
 	to := n.Log[index].Command.Config
 	c.Note("appends the configuration %v", to)
@@ -222,6 +228,11 @@ func (c *cluster) checkTransition(n *node, index int) {
 	}
 	want := raft.Configuration{Voters: from.Next}
 	switch {
+	case n.Log[index].Term != n.Term:
+		fail(RulePropose, "That entry has term %d instead of %d. Call propose, and do not change Log yourself.",
+			n.Log[index].Term, n.Term)
+	case in.Kind == raft.AppendReply:
+		fail(RulePhases, "It did so in Step. Only record the reply there, and enter the next phase in Advance.")
 	case n.requested != 0 && (from.Next != 0 || fromIndex > n.seen.Commit):
 		fail(RuleOneChange, "A change lasts until its final configuration is committed.")
 	case fromIndex > n.seen.Commit:
@@ -234,9 +245,11 @@ func (c *cluster) checkTransition(n *node, index int) {
 	case !from.Joint:
 		want = raft.Configuration{Voters: from.Voters, Next: from.Next, Joint: true}
 	}
-	if to != want {
+	if to != want && to.Next == 0 && !from.Joint {
 		fail(RulePhases, "The next phase is %v. Without the joint phase, a majority of the old voters and a majority "+
 			"of the new voters could decide independently.", want)
+	} else if to != want {
+		fail(RulePhases, "The next phase is %v. See the table of phases on the page.", want)
 	}
 	if !to.Joint {
 		return
@@ -266,9 +279,14 @@ func (c *cluster) change(n *node, voters raft.Set) {
 		c.Note("rejected: %v", err)
 	}
 	now, _ := c.latest(n)
+	result := "nil"
+	if err != nil {
+		result = fmt.Sprintf("the error %q", err)
+	}
 	describe := func(rule string) {
 		c.Fail(rule, "Node %d had the configuration %v, from index %d, and the commit index %d. Change(%v) returned "+
-			"%v, and the latest configuration in the log is now %v.", n.ID, config, index, n.Commit, voters, err, now)
+			"%s, and the latest configuration in the log is now %v.",
+			n.ID, config, index, n.Commit, voters, result, now)
 	}
 	if isBusy && !errors.Is(err, raft.ErrChangeInProgress) {
 		describe(RuleOneChange)
@@ -288,6 +306,8 @@ func (c *cluster) checkProgress(n *node, length int) {
 			n.ID, n.emptyEntries, n.Term)
 	}
 	config, index := c.latest(n)
+	isBehind := func(id int) bool { return n.repliesOf(id).matched < max(index, n.Snapshot.Index) }
+	haveCaughtUp := !slices.ContainsFunc((config.Next &^ config.Voters).IDs(), isBehind)
 	var rule, task string
 	switch {
 	case index > n.Commit && last.Term != n.Term:
@@ -296,6 +316,10 @@ func (c *cluster) checkProgress(n *node, length int) {
 	case index <= n.Commit && config.Joint:
 		rule = RuleLeaveJoint
 		task = "It must append the final configuration, even if another leader began the change."
+	case index <= n.Commit && config.Next != 0 && haveCaughtUp && c.reliable:
+		rule = RulePromote
+		task = "Its learners have caught up. While clients keep writing, the leader's last entry may never be " +
+			"committed or confirmed, so wait only for the configuration's own entry."
 	case index <= n.Commit && !hasVote(config, n.ID):
 		rule = RuleStepDown
 		task = "It is no longer a member, so it must become a follower."

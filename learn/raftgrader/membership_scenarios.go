@@ -15,7 +15,7 @@ func changeTo(voters ...int) change { return change(raft.NewSet(voters...)) }
 func membershipScenarios() []scenario {
 	return []scenario{
 		twoOfThree(), plainChanges(), slowLearner(), overlappingChanges(), overwrittenChange(), changeInSnapshot(),
-		brokenVoter(), interruptedChange(), randomChanges(laterRandomRuns),
+		brokenVoter(), busyChange(), interruptedChange(), randomChanges(laterRandomRuns),
 	}
 }
 
@@ -76,6 +76,18 @@ func brokenVoter() scenario {
 		}
 	}
 	return s
+}
+
+// busyChange adds a node while a client writes in every tick, so the leader's last entry is never committed.
+func busyChange() scenario {
+	s := newScript().ask(1, changeTo(1, 2, 4))
+	for range 4 * patienceTicks {
+		s.write(1, 1).wait(1)
+	}
+	result := s.scripted(machines)
+	result.plans[0].Fixed = true
+	result.reliable = true
+	return result
 }
 
 // slowLearner keeps one of two learners behind, and sends the leader replies that prove nothing about it.

@@ -20,6 +20,7 @@ type scenario struct {
 	plans      []simulator.Plan
 	scripted   bool // only the clocks of leaders run, so the plan decides who starts an election
 	showDamage bool // let some mistakes pass until they do harm, which makes a more instructive diagram
+	reliable   bool // there are no faults, so a learner that has caught up also keeps up
 
 	finish func(*cluster) // replaces the usual checks at the end of a run
 }

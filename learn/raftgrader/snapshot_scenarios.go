@@ -65,7 +65,8 @@ func snapshotScenarios() []scenario {
 	return []scenario{
 		retryAfterRestart(), laggingFollower().fault(simulator.Heal).settle().scripted(3), uncommittedTail(),
 		matchingSuffix(), conflictingSuffix(), unprovenSuffix(), staleSnapshot(), deposedSender(),
-		appendInsideSnapshot(), steadyWrites(), randomSnapshots(laterRandomRuns),
+		appendInsideSnapshot(), emptyProbe(), commitInsideSnapshot(), olderLastTerm(), steadyWrites(), otherStatus(),
+		randomSnapshots(laterRandomRuns),
 	}
 }
 
@@ -152,6 +153,38 @@ func appendInsideSnapshot() scenario {
 		s.ask(2, delayed{raft.Append, age})
 	}
 	return s.scripted(3)
+}
+
+// emptyProbe lets the leader look for the end of a follower's log with an Append that has no entries.
+func emptyProbe() scenario {
+	return laggingFollower().ask(1, probe{to: 3}).scripted(3)
+}
+
+// commitInsideSnapshot tells a deposed leader the new commit index in an Append that starts inside its snapshot.
+// The message proves nothing about the entry after that snapshot, which the new leader has replaced.
+func commitInsideSnapshot() scenario {
+	s := newScript().write(1, enoughWrites).settle().fault(simulator.Cut, 1).write(1, 1)
+	return s.elect(2).write(2, 1).settle().ask(1, emptyAppend{from: 2}).scripted(3)
+}
+
+// olderLastTerm makes node 5 take a snapshot that ends in term 1, while its log ends in term 3. It then sends that
+// snapshot to node 2, whose conflicting entry at the same index has a later term, as in figure 8 of the paper.
+func olderLastTerm() scenario {
+	s := newScript().fault(simulator.Cut, 1).write(1, enoughWrites).fault(simulator.Crash, 1)
+	s.ask(2, timeout{}).wait(3) // Node 2 wins term 2, and is cut off before any of its entries can arrive.
+	s.fault(simulator.Cut, 2).write(2, enoughWrites+1).fault(simulator.Crash, 2).wait(3)
+	s.fault(simulator.Cut, 5).fault(simulator.Restart, 1).elect(1).elect(1) // Node 1 loses term 2, and wins term 3.
+	s.write(1, 1).settle().settle()
+	s.ask(5, delayed{raft.Append, raft.MaxEntries}).ask(5, emptyAppend{from: 1, prevIndex: enoughWrites})
+	s.ask(5, oneTick{}).fault(simulator.Crash, 1).fault(simulator.Cut, 2).fault(simulator.Restart, 2)
+	s.ask(5, timeout{}).wait(3) // Node 5 wins term 4, but has no time to take another snapshot.
+	return s.ask(2, delayed{kind: raft.InstallSnapshot}).scripted(5)
+}
+
+// otherStatus needs no run, because it calls the student's part directly.
+func otherStatus() scenario {
+	plan := simulator.Plan{Nodes: 3, Ticks: 1, Fixed: true}
+	return scenario{plans: []simulator.Plan{plan}, scripted: true, finish: (*cluster).checkStatusSurvives}
 }
 
 // randomPlans returns plans that grow longer with their number. next returns the content of a request and its

@@ -25,6 +25,9 @@ type (
 	// oneTick advances a follower's clock in a scripted run, so that it can compact its log.
 	oneTick struct{}
 
+	// probe makes a leader send an Append without entries from the start of its log, as some solutions of step 12 do.
+	probe struct{ to int }
+
 	// delayed delivers a message that a leader could have sent earlier, even across a cut.
 	delayed struct {
 		kind raft.Kind // Append or InstallSnapshot
@@ -34,6 +37,33 @@ type (
 
 func (oneTick) String() string { return "its clock ticks" }
 func (delayed) String() string { return "the grader delivers a delayed message of the leader" }
+
+func (p probe) String() string {
+	return fmt.Sprintf("the grader makes it send an Append without entries to node %d", p.to)
+}
+
+func (c *cluster) sendProbe(n *node, to int) {
+	if n.Role == raft.Leader && n.Snapshot.Index > 0 {
+		n.Send(raft.Message{Kind: raft.Append, To: to, Commit: n.Commit})
+		c.tick(n) // This empties the outbox.
+	}
+}
+
+// differingFields returns the names of the fields in which two snapshots differ.
+func differingFields(a, b raft.Snapshot) string {
+	var names []string
+	compare := func(name string, isEqual bool) {
+		if !isEqual {
+			names = append(names, name)
+		}
+	}
+	compare("Index", a.Index == b.Index)
+	compare("Term", a.Term == b.Term)
+	compare("Table", a.Table == b.Table)
+	compare("Sessions", a.Sessions == b.Sessions)
+	compare("Config", a.Config == b.Config)
+	return strings.Join(names, " and ")
+}
 
 // latestLeader returns the running leader with the highest term, or nil.
 func (c *cluster) latestLeader() (leader *node) {
@@ -93,7 +123,10 @@ func (w watchedSnapshots) Outgoing(m raft.Message) raft.Message {
 	out.Term = m.Term
 	needsSnapshot := m.Kind == raft.Append && m.PrevIndex < n.Snapshot.Index
 	sendsSnapshot := out.Kind == raft.InstallSnapshot && out.To == m.To && out.Snapshot == n.Snapshot
-	if needsSnapshot && !sendsSnapshot {
+	if needsSnapshot && out.Kind == raft.InstallSnapshot && out.Snapshot != n.Snapshot {
+		w.cluster.Fail(RuleSendSnapshot, "On node %d, Outgoing returned %v, whose snapshot differs from the node's "+
+			"own in %s. Send the whole Snapshot.", n.ID, out, differingFields(out.Snapshot, n.Snapshot))
+	} else if needsSnapshot && !sendsSnapshot {
 		w.cluster.Fail(RuleSendSnapshot, "Node %d has discarded the entries up to index %d, and step 12 wanted to "+
 			"send %v to node %d. Outgoing returned %v for node %d. It should return an InstallSnapshot with the "+
 			"node's complete Snapshot. (The term -1 marks a discarded entry.)",
@@ -167,7 +200,8 @@ func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
 			"to index %d and the commit index %d. A snapshot can arrive late, or twice.",
 			n.ID, old.Index, n.seen.Commit, now.Index, n.Commit)
 	case now != old && isSnapshot && now != in.Snapshot:
-		c.Fail(RuleInstall, "Node %d got the snapshot %+v, but stored %+v.", n.ID, in.Snapshot, now)
+		c.Fail(RuleInstall, "Node %d got %v, but the snapshot that it stored differs in %s. Store the whole snapshot.",
+			n.ID, in, differingFields(in.Snapshot, now))
 	case now != old && !isSnapshot && now.Index > n.seen.Commit:
 		c.Fail(RuleOnlyApplied, "Node %d had applied its log up to index %d, and now has a snapshot up to index %d.",
 			n.ID, n.seen.Commit, now.Index)
@@ -255,7 +289,10 @@ func (c *cluster) checkSessions(n *node) {
 	}
 	for _, command := range writes {
 		reply, executed := apply(command)
-		if executed {
+		if executed && command.Seq < lastSeq[command.Client] {
+			fail("That node then executed a late copy of the write %q. The snapshot contains that write, and also a "+
+				"later one of the same client. As in step 13, Apply must skip both.", command.Data)
+		} else if executed {
 			fail("That node then executed a retry of the write %q, which the snapshot already contains.", command.Data)
 		}
 		if command.Seq != lastSeq[command.Client] {
@@ -268,6 +305,43 @@ func (c *cluster) checkSessions(n *node) {
 		if _, executed := apply(command); !executed {
 			fail("That node then skipped the write after %q, which the snapshot does not contain.", command.Data)
 		}
+	}
+}
+
+// checkStatusSurvives finds sessions that lose the status of a reply in a snapshot. The writes of a run cannot
+// reveal that, because they all return OK.
+func (c *cluster) checkStatusSurvives() {
+	start := func() (*raft.Core, raft.Snapshots) {
+		core := &raft.Core{
+			ID: 1, Nodes: c.Nodes(), Rand: rand.New(rand.NewPCG(0, 0)),
+			State: raft.State{Term: 1, Log: []raft.Entry{{}}},
+		}
+		return core, c.parts.Snapshots(core)
+	}
+	want := protocol.Reply{Status: protocol.NotFound}
+	execute := func() protocol.Reply { return want }
+	sender, part := start()
+	var snapshot raft.Snapshot
+	for taken := false; !taken; {
+		if sender.Commit == enoughWrites {
+			return // The other checks report a node that does not compact.
+		}
+		sender.Commit++
+		command := raft.Command{Origin: 1, Client: uint64(sender.Commit), Seq: 1, Data: "w"}
+		sender.Log = append(sender.Log, raft.Entry{Term: 1, Command: command})
+		part.Apply(command, execute)
+		snapshot, taken = part.Compact(sender.Commit, func() string { return "" })
+		taken = taken && snapshot.Index > 0
+	}
+	receiver, part := start()
+	receiver.Log = slices.Clone(sender.Log)
+	receiver.Snapshot = snapshot
+	receiver.Commit = snapshot.Index
+	part.Restore(snapshot.Sessions)
+	if got := part.Apply(sender.Log[1].Command, execute); got != want {
+		c.Fail(RuleKeepSessions, "Outside this run, the grader applied a write whose reply was %v, and passed the "+
+			"Sessions of the next snapshot to the Restore of another node. A retry of the write then returned %v. "+
+			"Save the whole reply, including its Status.", want, got)
 	}
 }
 

@@ -144,6 +144,9 @@ func (m *membership) Step(reply raft.Message) {
 		if m.is == "promotes a learner at its first confirmation" {
 			m.reached[reply.From] = 1 << 30
 		}
+		if m.is == "enters the next phase in Step" {
+			m.Advance()
+		}
 	}
 }
 
@@ -163,6 +166,9 @@ func (m *membership) Change(voters raft.Set) error {
 		return nil
 	case "switches directly":
 		next = raft.Configuration{Voters: voters}
+	case "appends a configuration without its term":
+		m.Log = append(m.Log, raft.Entry{Command: raft.Command{Config: next}})
+		return nil
 	case "has no learners":
 		next.Joint = true
 	}
@@ -174,6 +180,9 @@ func (m *membership) Change(voters raft.Set) error {
 func (m *membership) Advance() {
 	p := m.current()
 	isCommitted := p.index <= m.Commit
+	if m.is == "waits until its whole log is committed" {
+		isCommitted = m.Commit == m.LastIndex()
+	}
 	isRemoved := !p.voters().Has(m.ID)
 	switch {
 	case m.is == "proposes an empty command in every tick" && !isCommitted:
@@ -196,7 +205,7 @@ func (m *membership) Advance() {
 }
 
 func (m *membership) haveCaughtUp(learners raft.Set) bool {
-	if m.target == 0 {
+	if m.target == 0 || m.is == "waits for learners to reach its last entry" {
 		m.target = m.LastIndex()
 	}
 	isBehind := func(id int) bool { return m.reached[id] < m.target }

@@ -54,6 +54,9 @@ func (s *snapshots) encodeSessions() string {
 		if s.is == "leaves the replies out of its snapshot" {
 			reply.Value = ""
 		}
+		if s.is == "leaves the status out of its snapshot" {
+			reply.Status = protocol.OK
+		}
 		lines = append(lines, fmt.Sprintf("%d %d %d %q\n", key.client, key.seq, reply.Status, reply.Value))
 	}
 	if s.is == "forgets the sessions" || s.is == "keeps its sessions in memory across a crash" {
@@ -103,6 +106,8 @@ func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bo
 		snapshot.Term = 0
 	case "takes its current term for the last included term":
 		snapshot.Term = s.Term
+	case "takes the term of its last entry for the last included term":
+		snapshot.Term = s.Log[s.LastIndex()].Term
 	case "pairs an old index with the current table":
 		snapshot.Table = table()
 	case "pairs an old index with the current sessions":
@@ -118,6 +123,8 @@ func (s *snapshots) Outgoing(m raft.Message) raft.Message {
 		isDiscarded = false
 	case "looks only for a marker before the entries":
 		isDiscarded = m.PrevTerm == raft.Discarded
+	case "replaces only an Append with entries":
+		isDiscarded = isDiscarded && len(m.Entries) > 0
 	case "sends a snapshot to a follower that is just past it":
 		isDiscarded = isDiscarded || (m.PrevIndex > 0 && m.PrevIndex == s.Snapshot.Index)
 	}
@@ -139,6 +146,8 @@ func (s *snapshots) Incoming(m raft.Message) raft.Message {
 	case s.is == "confirms an old Append without reading its term":
 		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: s.Commit})
 		return raft.Message{}
+	case s.is == "adopts the commit index of an old Append" && isCurrent:
+		s.Commit = max(s.Commit, min(m.Commit, s.LastIndex()))
 	case s.is == "confirms entries that it has skipped" && isCurrent:
 		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: m.PrevIndex + len(m.Entries)})
 		return raft.Message{}
@@ -154,6 +163,7 @@ func (s *snapshots) receive(m raft.Message) raft.Message {
 	snapshot := m.Snapshot
 	isLongEnough := snapshot.Index < len(s.Log)
 	matches := isLongEnough && s.Log[snapshot.Index].Term == snapshot.Term
+	isLater := isLongEnough && s.Log[snapshot.Index].Term > snapshot.Term
 	isStale := snapshot.Index <= s.Commit
 	switch {
 	case s.is == "installs a stale snapshot" && isStale:
@@ -166,7 +176,7 @@ func (s *snapshots) receive(m raft.Message) raft.Message {
 		s.Log = s.Log[:1]
 		s.Snapshot = snapshot
 	case isStale || matches:
-	case s.is == "keeps a conflicting suffix":
+	case s.is == "keeps a conflicting suffix", s.is == "keeps a conflicting suffix of a later term" && isLater:
 		s.Snapshot = snapshot
 	case s.is == "stores only a part of the snapshot":
 		s.Log = s.Log[:1]
