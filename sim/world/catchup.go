@@ -90,6 +90,9 @@ func (d drill) catchUp() error {
 	if d.diskBytes() != unlimited {
 		return nil // a small disk lowers the limit of the retained log
 	}
+	if c.missed > 0 && d.cfg.uses(featureLarge) {
+		return nil // the log is truncated by segments, which then are larger than the missed writes
+	}
 	if installed := behind.running.node.Facts().Cluster.Snapshots.Installed; (installed > 0) != c.snapshot {
 		return fmt.Errorf("%s: node %d has installed %d snapshots", c.name, behind.number, installed)
 	}

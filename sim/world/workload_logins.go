@@ -106,9 +106,18 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 
 // check makes sure that users can change again.
 func (l *logins) check(ctx context.Context) {
-	l.admin.w.eventually(ctx, "changing a user", func() error {
+	change := func() error {
 		ctx, cancel := timeLimit(requestTime)
 		defer cancel()
 		return l.change(ctx)
-	})
+	}
+	// A node cannot tell a killed router from an isolated one, and reports it as unconfirmed for a minute.
+	if err := change(); err == nil {
+		return
+	} else if l.admin.w.has(kindKill) && strings.Contains(err.Error(), "until they do: router") {
+		var cancel context.CancelFunc
+		ctx, cancel = timeLimit(time.Minute + requestTime)
+		defer cancel()
+	}
+	l.admin.w.eventually(ctx, "changing a user", change)
 }

@@ -85,7 +85,8 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	defer release()
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	if err != nil {
-		if after, _ := w.operator.status(); after.ChangeLog != nil && after.ChangeLog.SinceMs <= target.UnixMilli() {
+		after, _ := w.operator.status()
+		if reach := after.ChangeLog; reach != nil && len(reach.Lacking) == 0 && reach.SinceMs <= target.UnixMilli() {
 			w.fail("the status promises undo since %v, but: %v", since.Sub(w.began), err)
 		}
 		return err
