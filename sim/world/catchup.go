@@ -125,7 +125,10 @@ func (d drill) corruptLog(behind *machine) error {
 	d.outside.Go(func() {
 		for !behind.passesReadiness() && sleepAbout(d.ctx, d.faultRand, 5) {
 		}
-		_ = overwrite(disk, name, content) // it may have been truncated
+		// The leader may have appended to the file in the meantime, or deleted it.
+		if current, err := contentOf(disk, name); err == nil {
+			_ = overwrite(disk, name, bytes.Replace(current, bytes.ToUpper(value), value, 1))
+		}
 	})
 	return overwrite(disk, name, bytes.Replace(content, value, bytes.ToUpper(value), 1))
 }
