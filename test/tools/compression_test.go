@@ -89,8 +89,8 @@ func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
 	withCompression(t, func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node) {
 		end := compression.MaxValueBytes // a longer string stays plain
 		for _, edit := range []string{
-			"APPEND %s x", fmt.Sprint("SETRANGE %s ", end, " x"), fmt.Sprint("SETBIT %s ", 8*end, " 1"),
-			fmt.Sprint("BITFIELD %s SET u8 ", 8*end, " 1"), "RENAME %s %[1]s+; APPEND %[1]s+ x",
+			"APPEND %s x", fmt.Sprintf("SETRANGE %%s %d x", end), fmt.Sprintf("SETBIT %%s %d 1", 8*end),
+			fmt.Sprintf("BITFIELD %%s SET u8 %d 1", 8*end), "RENAME %s %[1]s+; APPEND %[1]s+ x",
 		} {
 			var lines []string
 			script := ""
