@@ -178,24 +178,6 @@ func (z *zones) measure(server string, steps []string) int {
 	return tripsIn(fastest)
 }
 
-// A new connection does not know the size of its replies yet, so the leader rejects its first bundle.
-func TestRoundTrips_OfANewConnectionWithLargeRepliesAreFew(t *testing.T) {
-	onMachines(t, func(t *testing.T, m *machines) {
-		z := newZones(m)
-		z.send(resptest.Dial(t, z.servers[0]), "SET $b "+strings.Repeat("b", 40_000))
-		for _, server := range z.servers {
-			for _, commands := range []string{"SET $a 1; GET $b", "SET $a 1; MGET $b $x"} {
-				c := resptest.Dial(t, server)
-				began := time.Now()
-				z.send(c, pipelineOf(25, commands)[0])
-				if got := tripsIn(time.Since(began)); got > 20 {
-					t.Errorf("at %s, 25 × (%s) took %d round trips, want at most 20", server, commands, got)
-				}
-			}
-		}
-	})
-}
-
 // After an intended change, run this test with -update, and review the diff of the page.
 func TestRoundTrips_AreAsDocumented(t *testing.T) {
 	page, err := os.ReadFile(latencyPage)

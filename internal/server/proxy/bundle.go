@@ -282,10 +282,6 @@ func (p *partitionRequest) refusedAsBundle() bool {
 func (f *forwardedRequest) unbundle() {
 	c := f.conn
 	p := &f.parts[0]
-	// If only the sum of the replies was too large, the pieces can still form a stream. Any other limit would
-	// probably reject them one after the other.
-	tooLarge := p.reply.Status == wire.TooLarge || bytes.Contains(p.reply.Body, replyLimitText)
-	streams := tooLarge && f.streamable && !f.onlyShortWrites && c.jobsTakeAnything()
 	p.dropReply()
 	// Decoding cannot fail: this process has encoded the commands.
 	envelope, _ := c.commandOf(p.req.Body, nil)
@@ -306,10 +302,7 @@ func (f *forwardedRequest) unbundle() {
 		to.onePartition = to.scope >= 0
 		to.scope = f.scope
 		piece := c.encode(&r, to, c.Slots(), later)
-		piece.streamable = streams && !slices.ContainsFunc(r.Commands, differsInJob)
-		if piece.streamable && to.partition != AnyPartition {
-			piece.parts[0].runAsJob()
-		}
+		piece.streamable = false // in a stream, their large replies could together exceed the leader's buffers
 		piece.share = f.share
 		piece.skipped = f.skipped
 		piece.writes = f.writes

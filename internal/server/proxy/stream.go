@@ -112,14 +112,10 @@ func (p *partitionRequest) chooseJobOrDirect() {
 	f := p.parent
 	amongJobs := f.scope == allPartitions && (p.goesToCoordinator() || f.conn.order.hasJobs)
 	if amongJobs && p.key.session == nil {
-		p.runAsJob()
+		p.req.OpFlags = p.req.OpFlags&^wire.CommandReads | wire.CommandJob
+		p.req.Flags &^= wire.FlagConsistency
 		f.expectNoScript()
 	}
-}
-
-func (p *partitionRequest) runAsJob() {
-	p.req.OpFlags = p.req.OpFlags&^wire.CommandReads | wire.CommandJob
-	p.req.Flags &^= wire.FlagConsistency
 }
 
 // passKeyToNext passes the key of a request that has its result to the next one, if that is in flight: see
